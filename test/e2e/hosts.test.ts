@@ -116,6 +116,16 @@ describe('a member', () => {
     expect(member.output).not.toContain('stopping');
   });
 
+  test.runIf(isLinux)('lets a service manager send a hangup to a job under a lock', async () => {
+    await workshop.program(process.execPath, start().slice(1)).waitFor(/is ready/, 40_000);
+    const job = 'trap "echo reloads" HUP; echo begins; while :; do sleep 0.1; done';
+    const words = [program, 'lock', `--endpoints=${url}`, 'job', '--', 'sh', '-c', job];
+    const lock = workshop.program('setsid', [process.execPath, ...words]);
+    await lock.waitFor(/begins/, 30_000);
+    sendSignal(lock.pid, 'SIGHUP');
+    await lock.waitFor(/reloads/, 30_000);
+  });
+
   test.runIf(isLinux && isInstalled('script', '--version'))(
     'stops when its terminal closes',
     async () => {

@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { constants } from 'node:os';
 import type { Writable } from 'node:stream';
 import { duplicateSignalMs } from '../../node/common/service.ts';
-import { END_SIGNALS } from '../../node/common/signals.ts';
+import { END_SIGNALS, passesHangup } from '../../node/common/signals.ts';
 import { killTree, spawnOnWindows } from './windows_child.ts';
 
 const isWindows = process.platform === 'win32';
 
 /** Signals that end a command, and that its child gets, too. */
-const SIGNALS = [...END_SIGNALS, 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
 
 /** How long a child may take to end after SIGTERM. Another client may hold the lock by then. */
 const GRACE_MS = 3_000;
@@ -34,6 +34,7 @@ export async function runChild(
     ? spawnOnWindows(file, args, options)
     : spawn(file, args, { ...options, detached: true });
   guard?.write(`${child.pid ?? ''}\n`);
+  const signals = SIGNALS.filter((signal) => signal !== 'SIGHUP' || passesHangup());
   const exited = once(child, 'exit') as Promise<[code: number | null, signal: NodeJS.Signals]>;
   const pass = (signal: NodeJS.Signals): void => sendTo(child, signal);
   let late: ReturnType<typeof setTimeout> | undefined;
@@ -41,7 +42,7 @@ export async function runChild(
     pass('SIGTERM');
     late = setTimeout(() => pass('SIGKILL'), GRACE_MS);
   };
-  for (const signal of SIGNALS) process.on(signal, pass);
+  for (const signal of signals) process.on(signal, pass);
   lost.addEventListener('abort', end);
   try {
     if (lost.aborted) end();
@@ -53,7 +54,7 @@ export async function runChild(
     guard?.end('ended\n');
     clearTimeout(late);
     lost.removeEventListener('abort', end);
-    for (const signal of SIGNALS) process.off(signal, pass);
+    for (const signal of signals) process.off(signal, pass);
   }
 }
 

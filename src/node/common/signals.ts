@@ -1,3 +1,4 @@
+import { closeSync, openSync } from 'node:fs';
 import { isatty } from 'node:tty';
 
 /** The streams that nohup takes from the terminal. That of macOS leaves the input. */
@@ -14,3 +15,17 @@ export const endsAtHangup = process.platform === 'win32' || streams.some((each) 
 export const END_SIGNALS: readonly NodeJS.Signals[] = endsAtHangup
   ? ['SIGINT', 'SIGTERM', 'SIGHUP']
   : ['SIGINT', 'SIGTERM'];
+
+/**
+ * Whether a child gets the program's hangups. A program that has no terminal at all, as under a
+ * service manager, gets one only on purpose, such as for a job that reloads its settings.
+ */
+export function passesHangup(): boolean {
+  if (endsAtHangup) return true;
+  try {
+    closeSync(openSync('/dev/tty', 'r'));
+    return false;
+  } catch {
+    return true;
+  }
+}
