@@ -22,6 +22,9 @@ const HOLD_MS = 2_000;
 /** So many readings take some tens of milliseconds. */
 const CLOCK_READINGS = 20_000;
 
+/** The key counts towards the size of a row. */
+const KEY_BYTES = 8;
+
 /** Tries one limit of the platform, in an object that is no member and keeps nothing. */
 export async function serveProbe(
   query: string,
@@ -101,7 +104,8 @@ async function tryRow(
 ): Promise<ProbeResult> {
   try {
     storage.sql.exec('CREATE TABLE IF NOT EXISTS probe_row (at INTEGER PRIMARY KEY, value BLOB)');
-    storage.sql.exec('INSERT OR REPLACE INTO probe_row VALUES (?, ?)', 0, new ArrayBuffer(allowed));
+    const value = new ArrayBuffer(allowed - KEY_BYTES);
+    storage.sql.exec('INSERT OR REPLACE INTO probe_row VALUES (?, ?)', 0, value);
     await storage.sync();
     return { allowed, refusal: null };
   } finally {
