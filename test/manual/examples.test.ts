@@ -28,7 +28,10 @@ const examplesOf = (page: string) =>
   blocksOf(read(page)).filter(
     ({ directives, language }) => directives.file !== undefined || !DATA.includes(language),
   );
-const pages = ['README.md', ...pagesIn('docs/guide'), ...REFERENCE];
+/** It compacts the history that the examples of other pages read. */
+const LAST = 'docs/guide/concepts.md';
+const guide = pagesIn('docs/guide').filter((page) => page !== LAST);
+const pages = ['README.md', ...guide, ...REFERENCE, LAST];
 
 describe.each(pages.filter((page) => examplesOf(page).length > 0))('%s', (page) => {
   beforeAll(() => reader.startPage());
