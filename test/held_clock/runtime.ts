@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { HOST } from '../../src/node/supervisor/ports.ts';
 import { startWorkerd, type WorkerdSpec } from '../../src/node/supervisor/workerd.ts';
 import { installed } from '../../src/node/toolchain.mjs';
+import { allowErrors } from '../support/error_logs.ts';
 
 /** A workerd whose clock still stops at the first pending timer, as production's does. */
 const VERSION = '1.20260207.0';
@@ -47,6 +48,7 @@ type Spec = Pick<WorkerdSpec, 'script' | 'bindings' | 'persistPath' | 'onLine'>;
 
 /** Runs a whole deployment on that release, which it installs at the first use. */
 export async function startWithHeldClock(port: number, spec: Spec) {
+  allowErrors(/^edgetcd: installing workerd/);
   const directory = await installed('workerd', VERSION, 'its clock is held as on Cloudflare');
   const runtime = {
     program: createRequire(join(directory, 'package.json'))('workerd').default as string,
