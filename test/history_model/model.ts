@@ -46,6 +46,8 @@ class Program {
   readonly #objects: Set<string>;
   /** The members without a database. */
   readonly #lost = new Set<string>();
+  /** All objects that have ever lost theirs. */
+  readonly #emptied = new Set<string>();
   #count = 0;
   #isStalled = false;
   /** The checkout has served since an earlier release changed the members. */
@@ -182,6 +184,7 @@ class Program {
   async #lose(name: string): Promise<void> {
     this.log.push(`${name} loses its database`);
     this.#account.loseDatabase(name);
+    this.#emptied.add(name);
     if (this.#members.includes(name)) this.#lost.add(name);
     this.#isWayKnown = false;
     if (this.#oneIn(2)) this.#deploy();
@@ -226,8 +229,10 @@ class Program {
   }
 
   get #mustServe(): boolean {
-    if (!this.#isCheckout) return this.#lost.size === 0 && !this.#isStalled;
     const isListed = this.#holders.some((name) => this.#list.includes(name));
+    // An earlier release finds unlisted members only by the rows of the listed objects.
+    const hasWay = isListed || !this.#list.some((name) => this.#emptied.has(name));
+    if (!this.#isCheckout) return this.#lost.size === 0 && !this.#isStalled && hasWay;
     return !this.#isStalled || this.#isWayKnown || isListed;
   }
 
