@@ -79,7 +79,7 @@ class Program {
   /** What the owner and the platform may do now. */
   get #steps(): readonly (() => Promise<void> | void)[] {
     const { length } = this.#members;
-    const isSound = this.#lost.size === 0 && !this.#isStalled;
+    const isSound = this.#lost.size === 0 && !this.#isStalled && this.#hasWay;
     const mayChange = this.#isCheckout ? !this.#isStalled : isSound;
     const weights: [number | false, () => Promise<void> | void][] = [
       [mayChange && this.#lost.size === 0 && length < 4 && 6 - length, () => this.#grow()],
@@ -228,12 +228,18 @@ class Program {
     assert(!mustServe, 'a majority has the data, but no visit succeeds');
   }
 
+  get #isListed(): boolean {
+    return this.#holders.some((name) => this.#list.includes(name));
+  }
+
+  /** An earlier release finds unlisted members only by the rows of the listed objects. */
+  get #hasWay(): boolean {
+    return this.#isCheckout || this.#isListed || !this.#list.some((it) => this.#emptied.has(it));
+  }
+
   get #mustServe(): boolean {
-    const isListed = this.#holders.some((name) => this.#list.includes(name));
-    // An earlier release finds unlisted members only by the rows of the listed objects.
-    const hasWay = isListed || !this.#list.some((name) => this.#emptied.has(name));
-    if (!this.#isCheckout) return this.#lost.size === 0 && !this.#isStalled && hasWay;
-    return !this.#isStalled || this.#isWayKnown || isListed;
+    if (!this.#isCheckout) return this.#lost.size === 0 && !this.#isStalled && this.#hasWay;
+    return !this.#isStalled || this.#isWayKnown || this.#isListed;
   }
 
   async #checkAt(name: string): Promise<void> {
