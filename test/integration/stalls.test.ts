@@ -152,6 +152,16 @@ it('a lock that was released does not come back when the stall ends', () =>
   }));
 
 describe('a waiter at a lock', () => {
+  it('that has given up causes no probes', () =>
+    run({}, async (slow) => {
+      const { etcd } = await founded(slow, { transport: 'fetch' });
+      await using _ = await etcd.lock('job').ttl(3_600).acquire();
+      await expect(etcd.lock('job').acquire({ timeoutMs: 3_000 })).rejects.toThrow('deadline');
+      slow.calls.length = 0;
+      await slow.sleep(30_000);
+      expect(slow.calls.filter(({ method }) => method === 'late')).toEqual([]);
+    }));
+
   const name = btoa('lock');
   async function lock(slow: SlowSite, headers = {}) {
     const { ID } = (await (await post(slow, '/v3/lease/grant', { TTL: 600 })).json()) as never;

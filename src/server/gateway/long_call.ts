@@ -101,7 +101,7 @@ export async function callWaiting(
   const send = (own: RoutingHints, given: CallContext, left: AbortSignal) =>
     callWithFailover(cluster, { ...own, waits: true }, (member, _, heard) => {
       const call = { path, body, context: contextAfter(given, Date.now() - startMs) };
-      return askWaiting(member, call, left, heard);
+      return Promise.race([askWaiting(member, call, left, heard), canceled(left)]);
     });
   const method = methodOf(path);
   const facts = { ...ANY_REQUEST, namesLease: () => namesLease(body) };
@@ -134,6 +134,15 @@ export async function callWaiting(
 
 function isOutOfQueue(failure: Failure | null): boolean {
   return isError(failure, ERRORS.sessionExpired) || isError(failure, ERRORS.electionNotLeader);
+}
+
+/**
+ * Ends an attempt that nobody waits for. Its member sends nothing more, and the platform may abort
+ * its body. Neither shows that the member is silent or has failed.
+ */
+async function canceled(signal: AbortSignal): Promise<CallReply> {
+  if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve));
+  return { ...encodeError(EtcdError.of('canceled')), leader: null, retry: false };
 }
 
 /** Calls the member in a way that tells it when the client has disconnected. */
