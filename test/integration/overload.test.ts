@@ -5,6 +5,7 @@ import type { Etcd } from '../../src/client/index.ts';
 import { ANONYMOUS } from '../../src/shared/api/call.ts';
 import { EARLY_HEAD, encodeStreamCall } from '../../src/shared/api/stream_call.ts';
 import { releaseOf, Site, THIS_CHECKOUT } from '../support/testing/site.ts';
+import { SlowSite } from '../support/testing/slow_site.ts';
 
 const ROOT = { auth: { username: 'root', password: 'secret' } };
 const KEYS = 2_000;
@@ -167,31 +168,43 @@ it.each(['lock', 'election'])('an overloaded %s refuses by one call', async (kin
 });
 
 // The lock passes twice a second. Twenty waiters would fit the timeout, and eight two fifths of it.
+// A contender that was put off asks again after a pause, so the clients need virtual time too.
 it('an overloaded lock keeps its queue short, and serves each contender that it admits', async () => {
   const crowdWaitersMin = 12;
-  await using site = await open({ crowdWaitersMin });
-  const paths: string[] = [];
-  const client = recording(site, paths);
-  const etcd = site.client(ROOT);
-  const holders: AsyncDisposable[] = [];
-  const lengths: number[] = [];
-  let served = 0;
-  for (let tick = 0; tick < 80; tick++) {
-    if (tick === 50) [paths.length, lengths.length, served] = [0, 0, 0];
-    for (let i = 0; i < 3; i++) {
-      const lock = client().lock('a').ttl(3_600).acquire({ timeoutMs: 10_000 });
-      lock.then((won) => holders.push(won)).catch(() => {});
-      await site.clock.advance(166);
-    }
-    lengths.push(await site.hurry(etcd.getAll().prefix('a/').count()));
-    for (const holder of holders.splice(0)) {
-      await site.hurry(holder[Symbol.asyncDispose]());
-      served++;
-    }
-  }
-  expect(served).toBe(30);
-  expect(Math.max(...lengths)).toBeLessThanOrEqual(crowdWaitersMin + 1);
-  expect(paths.filter((path) => path === '/v3/lock/lock').length).toBeLessThanOrEqual(served + 1);
+  const release = await releaseOf(THIS_CHECKOUT, undefined, { crowdWaitersMin });
+  const variables = { ETCD_ROOT_PASSWORD: 'secret' };
+  await SlowSite.run(
+    release,
+    { members: 1, variables, conditions: { syncMs: 0 } },
+    async (slow) => {
+      slow.gatewayMs = 0;
+      const paths: string[] = [];
+      const client = recording(slow.site, paths);
+      const etcd = slow.site.client(ROOT);
+      await etcd.get('a');
+      const holders: AsyncDisposable[] = [];
+      const lengths: number[] = [];
+      let served = 0;
+      for (let tick = 0; tick < 80; tick++) {
+        if (tick === 50) [paths.length, lengths.length, served] = [0, 0, 0];
+        for (let i = 0; i < 3; i++) {
+          const lock = client().lock('a').ttl(3_600).acquire({ timeoutMs: 10_000 });
+          lock.then((won) => holders.push(won)).catch(() => {});
+          await slow.sleep(166);
+        }
+        lengths.push(await etcd.getAll().prefix('a/').count());
+        for (const holder of holders.splice(0)) {
+          await holder[Symbol.asyncDispose]();
+          served++;
+        }
+      }
+      expect(served).toBe(30);
+      expect(Math.max(...lengths)).toBeLessThanOrEqual(crowdWaitersMin + 1);
+      expect(paths.filter((path) => path === '/v3/lock/lock').length).toBeLessThanOrEqual(
+        served + 1,
+      );
+    },
+  );
 });
 
 it('a lock forgets the pace of an earlier overload, although its queue was never empty', async () => {
