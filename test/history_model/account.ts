@@ -120,8 +120,8 @@ export class Account {
     this.#stalled.delete(name);
   }
 
-  loseDatabase(name: string): void {
-    const object = this.#worker.deployment.object(`edgetcd/${name}`);
+  loseDatabase(name: string, jurisdiction?: string): void {
+    const object = this.#worker.deployment.object(`edgetcd/${name}`, jurisdiction);
     object.stop();
     object.database.clear();
     object.start();

@@ -96,6 +96,19 @@ describe('a founder that has lost its database', () => {
     account.loseDatabase('clusters/acme/m1');
     expect(await coldVisit(account, 'acme')).toBe(2);
   });
+
+  it.each(['PUT', 'PATCH'])('leaves a named cluster the limits of its %s', async (method) => {
+    await using account = await Account.open(releases, 'checkout', ['m1']);
+    const { clusters } = account.worker.client();
+    const limits = { watchers: 7 };
+    account.deploy('checkout', undefined, { EDGETCD_CLUSTER_TEMPLATE: '{"members":3}' });
+    if (method === 'PUT') await clusters.create('acme', { limits, jurisdiction: 'eu' });
+    await account.visit('acme');
+    if (method === 'PATCH') await clusters.changeLimits('acme', limits);
+    account.loseDatabase('clusters/acme/m1', method === 'PUT' ? 'eu' : undefined);
+    expect(await coldVisit(account, 'acme')).toBe(2);
+    expect(await clusters.describe('acme')).toMatchObject({ limits });
+  });
 });
 
 describe('a new member', () => {

@@ -12,6 +12,7 @@ import type {
   InexactKeys,
 } from '../../../shared/api/clusters/definition.ts';
 import {
+  type DirectoryRecord,
   type DirectoryRequest,
   findRequest,
   NEVER_DELETED,
@@ -312,10 +313,11 @@ export class NamedCluster implements NamedEnvironment {
     if (known.record.jurisdiction !== jurisdiction) {
       return { outcome: 'elsewhere', jurisdiction: known.record.jurisdiction };
     }
-    // The object may have ended between its registration and its first row.
+    // The object may have ended between its registration and its first row, or lost its database.
     const { createdMs, members: registered } = known.record;
-    if (known.record.isExplicit && !isExplicit) return interrupted(name);
-    const definition: ClusterDefinition = {
+    const kept = createdMs === record.createdMs ? null : await this.#askOthers(known.record, plan);
+    if (!kept && known.record.isExplicit && !isExplicit) return interrupted(name);
+    const definition: ClusterDefinition = kept ?? {
       name,
       createdMs,
       members: registered,
@@ -331,6 +333,24 @@ export class NamedCluster implements NamedEnvironment {
     if (!isAlone) this.#meta.set(FOUNDING_ROW, 1);
     await this.#save(definition);
     return isAlone ? this.#started(definition) : this.#found(definition);
+  }
+
+  /**
+   * The definition that another member has, which creates nothing for a `use`. It lists all who
+   * are registered, so that this one founds no cluster without them. @throws Error
+   */
+  async #askOthers(
+    { createdMs, members, jurisdiction }: DirectoryRecord,
+    plan: CreateRequest['plan'],
+  ): Promise<ClusterDefinition | null> {
+    for (const { name } of members.filter((each) => each.name !== FIRST_MEMBER)) {
+      const reply = await this.#member(name, members, jurisdiction).cluster({ kind: 'use', plan });
+      if (reply.outcome === 'failed') throw new Error(`${name}: ${reply.reason}`);
+      if ('definition' in reply && reply.definition.createdMs === createdMs) {
+        return { ...reply.definition, members };
+      }
+    }
+    return null;
   }
 
   /**
@@ -524,10 +544,13 @@ export class NamedCluster implements NamedEnvironment {
     this.#definition = definition;
   }
 
-  #member(name: string, places: readonly FoundingMember[] = []): Pick<MemberRpc, 'cluster'> {
+  #member(
+    name: string,
+    places: readonly FoundingMember[] = [],
+    jurisdiction = this.#definition?.jurisdiction ?? null,
+  ): Pick<MemberRpc, 'cluster'> {
     const { MEMBER } = this.#object.bindings;
     const { deployment, cluster } = this.#role;
-    const { jurisdiction = null } = this.#definition ?? {};
     const { location = null } = places.find((member) => member.name === name) ?? {};
     const hint = location === null ? {} : { locationHint: location };
     const path = `${clusterPath(deployment, cluster)}/${name}`;
