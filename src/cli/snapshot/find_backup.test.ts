@@ -61,6 +61,15 @@ it.each<[string, BackupList]>([
   }
 });
 
+it('does not choose after a cluster has begun again with the same id, until a restore', () => {
+  const backups = ['r90-a', 'r3-b', 'r200-c'].map((state, atMs) => {
+    return { ...own, name: state, state, atMs, origin };
+  });
+  expect(() => findBackup([{ backups }], 'latest')).toThrow(/\n {2}r90-a .*\n {2}r200-c /);
+  const restored = { ...own, atMs: 3, origin: { ...origin, history: 'i', isRestored: true } };
+  expect(findBackup([{ backups: [...backups, restored] }], 'latest')).toBe(restored);
+});
+
 it('takes the latest backup of the owner that the operator names', () => {
   const of = (owner: string) =>
     findBackup([{ backups: [old, own], ofOthers: [lost] }], 'latest', owner);

@@ -59,12 +59,17 @@ export function findBackup(
 
 /**
  * The last backup of the history before that of `latest`, unless a restore has ended it. Releases
- * before 0.5.0 began an empty cluster beside the old one after an edit of ETCD_INITIAL_CLUSTER.
+ * before 0.5.0 began an empty cluster beside the old one after an edit of ETCD_INITIAL_CLUSTER. One
+ * that has lost all its databases begins again with the same id, so only the revision shows that.
  * @param backups of the same owner
  */
 function rivalsOf(latest: Backup, backups: readonly Backup[], statuses: readonly RestoreStatus[]) {
   const history = latest.origin?.history;
-  const at = backups.findLastIndex(({ origin }) => origin && origin.history !== history);
+  const hasEnded = (backup: Backup, i: number) =>
+    backup.origin &&
+    (backup.origin.history !== history ||
+      revisionOf(backups[i + 1] ?? backup) < revisionOf(backup));
+  const at = backups.findLastIndex(hasEnded);
   const [before, first] = [backups[at], backups[at + 1]];
   if (!history || !before || !first) return [];
   if (statuses.some(({ cluster, restoredBy }) => cluster === history && restoredBy)) return [];
