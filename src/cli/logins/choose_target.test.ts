@@ -17,7 +17,7 @@ type Worker = Omit<Project, 'folder' | 'repository'>;
 const embedding = (worker: string, more = {}): Worker => ({ worker, hasMembers: true, ...more });
 const app = (worker: string): Worker => ({ worker, hasMembers: false });
 
-const REPOSITORIES = ['/repo', '/moved', '/shop', '/blog'];
+const REPOSITORIES = ['/repo', '/moved', '/shop', '/blog', '/twin'];
 const WORKERS: Readonly<Record<string, Worker>> = {
   '/shop': embedding('shop'),
   '/shop/mailer': app('mailer'),
@@ -26,6 +26,7 @@ const WORKERS: Readonly<Record<string, Worker>> = {
   '/repo/apps/billing': embedding('billing'),
   '/repo/apps/web': { ...app('web'), firstCommit: 'r' },
   '/clone': embedding('blog', { firstCommit: 'a' }),
+  '/twin': embedding('blog', { firstCommit: 'a' }),
   '/worktree': embedding('blog'),
   '/namesake': embedding('blog', { firstCommit: 'b' }),
   '/customer': embedding('blog', { account: 'theirs' }),
@@ -146,6 +147,10 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     ['login /shop shop, login /blog blog', '/home', 'reads blog: blog,shop'],
     ['login /shop shop, login /blog blog', '/home', 'reads blog: blog,shop', PROD],
     ['0.5.0 /shop shop, 0.5.0 /blog blog', '/home', 'refuses: blog,shop'],
+    ['0.5.0 /shop shop, 0.5.0 /home other', '/home', 'other'],
+    ['0.4.0 /home other, 0.5.0 /shop shop', '/home', 'other', PROD],
+    ['0.4.0 /home other, 0.5.0 /clone blog', '/home', 'reads other: blog,other'],
+    ['login /home other, 0.5.0 /shop shop', '/home', 'reads other: other,shop'],
     ['login /home other, login /shop shop', '/home', 'reads other: other,shop'],
     ['login /home other, login /shop shop, login /home other', '/home', 'other'],
     ['login /shop shop live, login /blog blog, switch /home live', '/home', 'shop'],
@@ -204,6 +209,11 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     ['login /blog blog, login /clone test test', '/worktree', 'reads test: blog,test'],
     ['login /blog blog, login /blog test test, switch /clone prod', '/clone', 'blog'],
     ['login /blog blog, login /clone blog, logout /clone prod', '/clone', 'endpoints'],
+    ['login /blog blog, login /home test test', '/twin', 'reads test: blog,test'],
+    ['login /blog blog, login /home test test', '/twin', 'blog', PROD],
+    ['login /home test test, login /blog blog', '/twin', 'blog'],
+    ['login /blog blog, login /home test test, switch /twin prod', '/twin', 'blog'],
+    ['login /blog blog, login /home test test, move /blog /moved', '/moved', 'blog'],
     ['login /blog blog', '/namesake', 'reads blog: blog'],
     ['0.4.0 /shop shop, login /blog blog', '/customer', 'reads shop: blog,shop'],
   ],

@@ -128,7 +128,10 @@ function among(candidates: readonly Login[], place: Place, saved: readonly Login
     return agreed([...new Set([...own, ...rivals])], place);
   }
   const home = place.projects.at(-1);
-  if (!home?.hasMembers) return latestOf(candidates, place);
+  if (!home?.hasMembers) {
+    const others = candidates.filter((it) => !common.some((each) => outranks(each, it, place)));
+    return latestOf(others, place);
+  }
   const kin = candidates.filter((login) => mayBeOf(home, login));
   const neighbors = candidates.filter((login) => isNeighbor(login, home));
   const ofApps = neighbors.filter(({ project }) => !project?.hasMembers);
@@ -142,7 +145,16 @@ function among(candidates: readonly Login[], place: Place, saved: readonly Login
 }
 
 /**
- * Whether a script may have logged in elsewhere in the repository, and then come here.
+ * Release 0.5.0 has recorded no order, and has taken the common login outside of projects. Outside
+ * of all repositories, nothing suggests that a project in one was meant instead.
+ */
+function outranks(common: Login, { order, project, isGone }: Login, place: Place): boolean {
+  return order === common.order && !isGone && !!project?.repository && place.repository === null;
+}
+
+/**
+ * Whether a script may have logged in elsewhere in the repository, or before it has made this
+ * clone, and then come here.
  * @param own the project's logins, which know where the repository was before a move
  */
 function isRival(login: Login, here: Project, own: readonly Login[]): boolean {
@@ -152,6 +164,7 @@ function isRival(login: Login, here: Project, own: readonly Login[]): boolean {
     return isOther && here.repository !== null && isNeighbor(login, here);
   }
   if (repository === undefined) return own.some((each) => isSameTarget(each.profile, profile));
+  if (own.every((it) => !it.isGone && it.project?.folder !== here.folder)) return true;
   return [here, ...own.filter(({ isGone }) => isGone)].some((it) => it.repository === repository);
 }
 
