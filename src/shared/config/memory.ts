@@ -209,6 +209,8 @@ export const unreadLimits = {
    * of 128 MB, so six clients that stop reading delay no other one.
    */
   selfHostedBytesMax: 256 * MiB,
+  /** The reads that wait there for room for their pieces. Each checks ten times a second. */
+  selfHostedWaitingMax: 1_024,
   /** Reads leave this much of it to writes, streams and small responses, which cannot wait. */
   spareBytes: 8 * MiB,
   /** With this much in one session, its further reads wait. It keeps a distant, fast link busy. */

@@ -63,6 +63,33 @@ describe('the response to a unary call', () => {
     for (let i = 0; i < 20; i++) expect(read(100, GATEWAY)).toBeInstanceOf(Pieces);
   });
 
+  it('of a self-hosted member waits for room until its deadline, also in a crowd', async () => {
+    environment = new FakeEnvironment({ isSelfHosted: true });
+    encoder = new ResponseEncoder(environment);
+    const response = responseOf(100);
+    const begin = (timeoutMs: number | null) =>
+      encoder.json({ method, again: () => response, context: { ...GATEWAY, timeoutMs } }, response);
+    const sent: Pieces[] = [];
+    const errors: unknown[] = [];
+    for (const timeoutMs of [...Array<null>(300).fill(null), 30_000]) {
+      void Promise.resolve(begin(timeoutMs)).then(
+        (pieces) => sent.push(pieces as Pieces),
+        (error) => errors.push(error),
+      );
+    }
+    environment.advance(25_000);
+    await settled();
+    expect([sent.length, errors]).toEqual([26, []]);
+    environment.advance(5_100);
+    await settled();
+    expect(errors).toEqual([EtcdError.of('deadlineExceeded')]);
+    for (const pieces of sent) {
+      pieces.close();
+      await settled();
+    }
+    expect(sent).toHaveLength(300);
+  });
+
   it('that is too large rejects a read, but does not deny a write', () => {
     expect(outcomeOf(() => read(21, GATEWAY))).toBe('none');
     expect(outcomeOf(() => read(6))).toBe('none');

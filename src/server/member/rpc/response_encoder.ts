@@ -51,11 +51,13 @@ export class ResponseEncoder {
       countMax: limits.largeReadsWaitingMax,
       refusal: 'tooManyLargeReplies',
     } as const;
-    const readBytesMax = environment.config.isSelfHosted
-      ? unreadLimits.selfHostedBytesMax
-      : this.#memory.responseBytesMax;
-    this.#reads = new ByteBudget(readBytesMax, rules, environment);
-    this.#writes = new ByteBudget(this.#memory.responseBytesMax, rules, environment);
+    const { responseBytesMax } = this.#memory;
+    // etcd serves a crowd of large reads however long that takes, and so does its stand-in.
+    const { selfHostedBytesMax, selfHostedWaitingMax: countMax } = unreadLimits;
+    this.#reads = environment.config.isSelfHosted
+      ? new ByteBudget(selfHostedBytesMax, { ...rules, countMax, order: 'together' }, environment)
+      : new ByteBudget(responseBytesMax, rules, environment);
+    this.#writes = new ByteBudget(responseBytesMax, rules, environment);
   }
 
   /** @throws EtcdError if the response is too large */

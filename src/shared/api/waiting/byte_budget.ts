@@ -7,6 +7,9 @@ interface Clock {
   setTimer(callback: () => void, ms: number): () => void;
 }
 
+/** With `together`, calls keep their order too, but none is refused before its deadline. */
+type BudgetRules = Omit<LineRules, 'order'> & { readonly order?: 'together' };
+
 /** Limits the bytes that are in use at a time. Those that do not fit wait, in order. */
 export class ByteBudget {
   readonly #bytesMax: number;
@@ -15,9 +18,9 @@ export class ByteBudget {
   #bytes = 0;
   #reviewedMs: number | null = null;
 
-  constructor(bytesMax: number, rules: Omit<LineRules, 'order'>, clock: Clock) {
+  constructor(bytesMax: number, rules: BudgetRules, clock: Clock) {
     this.#bytesMax = bytesMax;
-    this.#line = new Line({ ...rules, order: 'arrival' });
+    this.#line = new Line({ order: 'arrival', ...rules });
     this.#clock = clock;
   }
 
