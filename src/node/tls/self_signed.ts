@@ -6,6 +6,17 @@ import type { KeyPair } from './tls_settings.ts';
 
 const YEAR_MS = 365 * 24 * 3_600_000;
 
+/** A certificate and its key. */
+export interface Pem {
+  readonly cert: string;
+  readonly key: string;
+}
+
+export async function selfSigned(hosts: readonly string[], years: number): Promise<Pem> {
+  const { selfSign } = await import('./x509.ts');
+  return selfSign([...new Set(hosts)], new Date(Date.now() + years * YEAR_MS));
+}
+
 /**
  * The certificate of `--auto-tls`, in files with etcd's names. It is kept between starts, so that
  * clients can pin it, unless it has expired or lacks one of the hosts.
@@ -17,8 +28,7 @@ export async function selfSignedPair(
 ): Promise<KeyPair> {
   const pair = { certFile: join(directory, 'cert.pem'), keyFile: join(directory, 'key.pem') };
   if (isUsable(pair.certFile, hosts)) return pair;
-  const { selfSign } = await import('./x509.ts');
-  const { cert, key } = await selfSign([...new Set(hosts)], new Date(Date.now() + years * YEAR_MS));
+  const { cert, key } = await selfSigned(hosts, years);
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   // After a crash in between, no certificate must stand beside the key of another one.
   rmSync(pair.certFile, { force: true });

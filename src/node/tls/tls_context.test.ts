@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type ConnectionOptions, connect } from 'node:tls';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Certificates, hasOpenssl, type Issued } from '../../../test/e2e/certificates.ts';
 import { TlsContext } from './tls_context.ts';
 import { DEFAULT_TLS, type TlsSettings } from './tls_settings.ts';
@@ -184,5 +184,18 @@ describe.skipIf(!hasOpenssl)('TLS', () => {
     expect(await ask(port, undefined, { ca })).toBe('user null');
     const wider = new X509Certificate(await made([HOST, '::1', 'm1.example']));
     expect(wider.checkHost('m1.example')).toBe('m1.example');
+  });
+
+  it('of a proxy needs no temporary directory for its own certificate', async () => {
+    vi.stubEnv('TMPDIR', join(directory, 'removed'));
+    const around = { hosts: [HOST], warn: (line: string) => warnings.push(line) };
+    const context = await TlsContext.open({ ...DEFAULT_TLS, selfSignedYears: 1 }, around);
+    vi.unstubAllEnvs();
+    const server = context.createServer({}, (socket) => socket.end('served'));
+    servers.push(server);
+    await once(server.listen(0, HOST), 'listening');
+    const { port } = server.address() as AddressInfo;
+    expect(await ask(port, undefined, { rejectUnauthorized: false })).toBe('served');
+    expect(context.staleFiles()).toEqual({ certificates: false });
   });
 });

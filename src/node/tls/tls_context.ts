@@ -1,8 +1,5 @@
 import { constants } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { isIP } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import {
   type ConnectionOptions,
   checkServerIdentity,
@@ -17,12 +14,12 @@ import { messageOf, systemCode } from '../common/start_error.ts';
 import { CertificateError, checkCertificate, commonName, type Trust } from './certificate_check.ts';
 import { namesAddress, plainAddress } from './host_names.ts';
 import type { RevocationList } from './revocation_list.ts';
-import { selfSignedPair } from './self_signed.ts';
+import { type Pem, selfSigned, selfSignedPair } from './self_signed.ts';
 import { type Credentials, credentialFiles, type Renewable, revocationFile } from './tls_files.ts';
 import type { TlsSettings } from './tls_settings.ts';
 
 export interface TlsSurroundings {
-  /** Keeps a self-signed certificate. Without it the certificate ends with the process. */
+  /** Keeps a self-signed certificate. Without it the certificate is only in memory. */
   readonly directory?: string;
   /** The hosts that it names. */
   readonly hosts: readonly string[];
@@ -41,21 +38,21 @@ export class TlsContext {
   readonly #revoked: Renewable<RevocationList> | null;
 
   /** @throws StartError that names a file */
-  constructor(settings: TlsSettings, warn: (text: string) => void) {
+  constructor(settings: TlsSettings, warn: (text: string) => void, made?: Pem) {
     this.settings = settings;
     this.warn = throttled(warn);
-    this.#credentials = credentialFiles(settings, this.warn);
+    this.#credentials = credentialFiles(settings, this.warn, made);
     this.#revoked = settings.crlFile === null ? null : revocationFile(settings.crlFile, this.warn);
   }
 
   /** Also makes the self-signed certificate that the settings ask for. @throws StartError */
   static async open(given: TlsSettings, around: TlsSurroundings): Promise<TlsContext> {
     const { selfSignedYears: years } = given;
-    const keyPair =
-      years === null
-        ? given.keyPair
-        : await selfSignedPair(around.directory ?? temporary(), around.hosts, years);
-    return new TlsContext({ ...given, keyPair }, around.warn);
+    const { directory, hosts, warn } = around;
+    if (years === null) return new TlsContext(given, warn);
+    if (directory === undefined) return new TlsContext(given, warn, await selfSigned(hosts, years));
+    const keyPair = await selfSignedPair(directory, hosts, years);
+    return new TlsContext({ ...given, keyPair }, warn);
   }
 
   /** Whether a listener accepts only clients with a valid certificate. */
@@ -183,12 +180,6 @@ function serverOptions({ server }: Credentials) {
 function handshakeProblem(error: Error): string | null {
   if (systemCode(error) === 'ECONNRESET') return null;
   return (error as { reason?: string }).reason ?? error.message;
-}
-
-function temporary(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'edgetcd-'));
-  process.once('exit', () => rmSync(directory, { recursive: true, force: true }));
-  return directory;
 }
 
 function throttled(warn: (text: string) => void): (text: string) => void {

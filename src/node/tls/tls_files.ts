@@ -5,6 +5,7 @@ import { tlsLimits } from '../../shared/config/node/tls.ts';
 import { messageOf, StartError, systemCode } from '../common/start_error.ts';
 import { isIntermediate } from './chain.ts';
 import { RevocationList } from './revocation_list.ts';
+import type { Pem } from './self_signed.ts';
 import type { KeyPair, TlsSettings } from './tls_settings.ts';
 
 /** The certificates, keys and authorities of one side at one moment. */
@@ -65,13 +66,17 @@ export class Renewable<T> {
   }
 }
 
-/** @throws StartError */
-export function credentialFiles(settings: TlsSettings, warn: Warn): Renewable<Credentials> {
+/** @param made a certificate that has no files @throws StartError */
+export function credentialFiles(
+  settings: TlsSettings,
+  warn: Warn,
+  made?: Pem,
+): Renewable<Credentials> {
   const { keyPair, clientKeyPair, trustedCaFile } = settings;
   const pairs = [keyPair, clientKeyPair].flatMap((pair) => [pair?.certFile, pair?.keyFile]);
   return new Renewable(
     [...pairs, trustedCaFile].filter((path) => typeof path === 'string'),
-    () => readCredentials(settings, warn),
+    () => readCredentials(settings, warn, made),
     (cause) => warn(`${cause}; the previous certificates stay in use`),
   );
 }
@@ -85,13 +90,13 @@ export function revocationFile(path: string, warn: Warn): Renewable<RevocationLi
   );
 }
 
-function readCredentials(settings: TlsSettings, warn: Warn): Credentials {
+function readCredentials(settings: TlsSettings, warn: Warn, made?: Pem): Credentials {
   const { keyPair, clientKeyPair, trustedCaFile, protocol } = settings;
   const authorities = trustedCaFile
     ? parse(trustedCaFile, 'certificates in PEM', readAuthorities)
     : [];
   const ca = trustedCaFile ? { ca: authorities.map(asAnchor) } : {};
-  const server = { ...protocol, ...ca, ...readPair(keyPair, warn) };
+  const server = { ...protocol, ...ca, ...(made ?? readPair(keyPair, warn)) };
   const other = clientKeyPair && { ...server, ...readPair(clientKeyPair, warn) };
   try {
     const own = createSecureContext(server);
