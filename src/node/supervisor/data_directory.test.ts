@@ -35,6 +35,11 @@ describe('DataDirectory', () => {
     expect(existsSync(found)).toBe(true);
   });
 
+  test('is free for a restore with only the hidden sockets of a killed member', () => {
+    mkdirSync(join(directory.path, '.sockets'));
+    expect(directory.isFree()).toBe(true);
+  });
+
   test('is accessible only to its owner', () => {
     expect(modeOf(directory.path)).toBe(0o700);
   });

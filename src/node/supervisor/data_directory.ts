@@ -104,7 +104,8 @@ export class DataDirectory {
 
   /** Whether the directory is empty, or has only the remains of an interrupted restore. */
   isFree(): boolean {
-    const names = this.entries().filter((name) => !LOCK_FILE.test(name));
+    // A killed member leaves its sockets, and `rm -r *` does too.
+    const names = this.entries().filter((name) => !LOCK_FILE.test(name) && name !== SOCKETS);
     return names.length === 0 || names.includes(RESTORING);
   }
 
