@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { constants } from 'node:os';
 import { delimiter, dirname } from 'node:path';
 
 /**
@@ -24,8 +25,10 @@ export function runProgram(program, args, { onMessage, ...options } = {}) {
     child.on('exit', (code, signal) => {
       for (const name of signals) process.off(name, pass);
       process.off('disconnect', end);
-      if (signal === null) resolve(code ?? 1);
-      else process.kill(process.pid, signal);
+      if (signal === null) return resolve(code ?? 1);
+      process.kill(process.pid, signal);
+      // This process may ignore the signal, as it does a hangup under nohup.
+      resolve(128 + constants.signals[signal]);
     });
   });
 }
