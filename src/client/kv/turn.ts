@@ -4,6 +4,11 @@ import { HangUp, type Limits, nowMs, sleep } from '../limits.ts';
 
 /** The time of a turn besides its function. The platform may have ended the holder's request. */
 const TURN_MS = 1_000;
+/**
+ * A function that overstays its turn may be waiting for a call in the line, as nested updates do.
+ * For this long, no call waits for a function again.
+ */
+const STALL_MS = 5_000;
 /** Each waiter also checks by a timer. The pause grows with the line, so the checks stay few. */
 const CHECK_MS = 25;
 const CHECK_MS_PER_WAITER = 5;
@@ -20,6 +25,8 @@ export interface Seen {
 interface Line {
   calls: number;
   joinedMs: number;
+  /** When a function last overstayed its turn. */
+  stalledMs: number;
   /** The newest that one of them has read or written. */
   newest: Seen | null;
   holder: { readonly turn: Turn; readonly sinceMs: number; readonly forMs: number } | null;
@@ -46,6 +53,8 @@ export class Turn {
   /** What the function of the update has got, and when. */
   #seen: Seen = { revision: 0, kv: undefined };
   #seenMs = 0;
+  /** Its function is running, and began while it had the turn. */
+  #computesInTurn = false;
   #hasWritten = false;
   /** The holder had nothing to write, so this call may have nothing either. */
   #isDismissed = false;
@@ -80,20 +89,28 @@ export class Turn {
 
   /**
    * Waits until this call may write.
-   * @returns null, or a newer version, of which the function must compute the value first
+   * @returns null, or a newer version, of which the function must compute the value first, or
+   * `defeated` if another call has taken over its turn and written
    * @throws when the limits end
    */
-  async take(): Promise<Seen | null> {
+  async take(): Promise<Seen | 'defeated' | null> {
     const line = this.#line;
+    const isOusted = this.#computesInTurn && line.holder?.turn !== this;
+    this.#computesInTurn = false;
+    if (isOusted && this.#newer) return 'defeated';
     const forMs = TURN_MS + 2 * (nowMs() - this.#seenMs);
     const patienceMs = (this.#limits.deadlineMs - nowMs()) / 3;
     this.#isDismissed = false;
     while (line.holder?.turn !== this && !this.#isDismissed) {
       const { holder } = line;
       if (nowMs() >= this.#limits.deadlineMs) throw deadlineExceeded('none');
-      if (holder && nowMs() < holder.sinceMs + Math.min(holder.forMs, patienceMs)) {
+      const isBusy = holder ? holder.turn.#computesInTurn : false;
+      if (isBusy && nowMs() < line.stalledMs + STALL_MS) {
+        line.holder = null;
+      } else if (holder && nowMs() < holder.sinceMs + Math.min(holder.forMs, patienceMs)) {
         await this.#wait();
       } else {
+        if (isBusy) line.stalledMs = nowMs();
         line.holder = { turn: this, sinceMs: nowMs(), forMs };
       }
     }
@@ -143,6 +160,7 @@ export class Turn {
   #use(seen: Seen): Seen {
     this.#seen = seen;
     this.#seenMs = nowMs();
+    this.#computesInTurn = this.#line.holder?.turn === this;
     return seen;
   }
 
@@ -164,7 +182,8 @@ export class Turn {
 }
 
 function newLine(): Line {
-  return { calls: 0, joinedMs: 0, newest: null, holder: null, waiting: new Set() };
+  const waiting = new Set<Turn>();
+  return { calls: 0, joinedMs: 0, stalledMs: -Infinity, newest: null, holder: null, waiting };
 }
 
 /** Without this flag, a Worker would continue the woken call in the wrong request. */

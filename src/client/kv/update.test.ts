@@ -2,9 +2,13 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { seededPrng } from '../../shared/lib/prng.ts';
 import { Etcd, type EtcdError, type KeyValue } from '../index.ts';
 
-beforeEach(() => void vi.useFakeTimers());
+beforeEach(() => {
+  vi.useFakeTimers();
+  // The client draws its pauses.
+  vi.spyOn(Math, 'random').mockImplementation(seededPrng(1).next);
+});
 afterEach(() => {
-  vi.useRealTimers();
+  vi.useRealTimers().restoreAllMocks();
   vi.unstubAllGlobals();
 });
 
@@ -162,6 +166,35 @@ it('a function that hangs takes only a part of the time of the others', async ()
   void server.etcd.update('n', (kv) => (kv ? new Promise(() => {}) : 0));
   await timed(server.etcd.update('n', add, { timeoutMs: 600 }));
   expect(server.value).toBe('2');
+});
+
+describe('functions that wait for other updates of the client', () => {
+  it.each([2, 8])('%i of them update two keys crosswise', async (count) => {
+    const [a, b] = [new Server(), new Server()];
+    const nested = (outer: Server, inner: Server) =>
+      outer.etcd.update('n', (kv) => inner.etcd.update('n', add).then(() => add(kv)));
+    const [, ms] = await timed(
+      Promise.all(times(count, (i) => (i % 2 ? nested(a, b) : nested(b, a)))),
+    );
+    expect(ms).toBeLessThan(8_000);
+  });
+
+  it('take a lock, whose holders update the key', async () => {
+    const server = new Server();
+    let last: Promise<unknown> = Promise.resolve();
+    const locked = <T>(work: () => T | Promise<T>): Promise<T> => {
+      const done = last.then(() => sleep(30)).then(work);
+      last = done;
+      return done;
+    };
+    let calls = 0;
+    const call = () =>
+      calls++ % 2
+        ? server.etcd.update('n', (kv) => locked(() => add(kv)))
+        : locked(() => server.etcd.update('n', add));
+    await timed(arrivals(40, 8, call));
+    expect(server.value).toBe('40');
+  });
 });
 
 it('a signal ends the wait for a turn', async () => {

@@ -73,11 +73,11 @@ export async function update(
       if (next === undefined) return current;
       const value = next === null ? null : bytesOf(next);
       const newer = await turn.take();
-      if (newer) {
+      if (newer && newer !== 'defeated') {
         seen = newer;
         continue;
       }
-      const written = await write(seen, value);
+      const written = newer ? null : await write(seen, value);
       if (written) {
         turn.wrote(written);
         return copyOf(written, space);
