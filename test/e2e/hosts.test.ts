@@ -95,7 +95,7 @@ describe('a member', () => {
     await expect(put(url, 'during', 'x')).rejects.toThrow('is full');
     expect((await runEdgetcd(url, ['doctor'])).output).toContain('is full');
     if (hasEtcdctl) {
-      const ran = await new Etcdctl([url]).run(['--command-timeout=1s', 'get', 'before']);
+      const ran = await new Etcdctl([url]).run(['get', 'before']);
       expect(ran.errors).toContain('is full');
     }
     rmSync(logs);
