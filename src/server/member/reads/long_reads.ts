@@ -5,7 +5,7 @@ import type { Sliced } from '../../../shared/lib/sliced.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 
-type Environment = Pick<ReaderEnvironment, 'nowMs' | 'soon' | 'nextSlice'>;
+type Environment = Pick<ReaderEnvironment, 'config' | 'nowMs' | 'soon' | 'nextSlice'>;
 
 interface Waiting extends Waiter {
   readonly machine: StateMachine;
@@ -68,8 +68,11 @@ export class LongReads {
     return this.#wait(start(), 0, caller, kind?.());
   }
 
-  async #wait<T>(work: Sliced<T>, begun: number, caller: Patience, kind = ''): Promise<T> {
+  async #wait<T>(work: Sliced<T>, begun: number, given: Patience, kind = ''): Promise<T> {
     const { machine } = this.#node;
+    // A self-hosted member stands in for etcd, which serves a crowd however long that takes.
+    const hasTime = given.timeoutMs === null && this.#environment.config.isSelfHosted;
+    const caller = hasTime ? { ...given, timeoutMs: Infinity } : given;
     const arrivedMs = this.#environment.nowMs();
     this.#sliceLater();
     const unpin = machine.pin(machine.compactRevision);
