@@ -121,8 +121,11 @@ export async function callWaiting(
         send({ ...to, whenSilent }, { ...context, idempotency }, over.signal).finally(() => {
           if (!over.signal.aborted) ended++;
         }),
-      second: () => attempt({ ...shared, since: 1 }),
+      // A second attempt has written the key last, so the first could not remove it without one.
+      second: () =>
+        repeat().catch((lost) => (over.signal.aborted ? Promise.reject(lost) : repeat())),
     });
+  const repeat = () => attempt({ ...shared, since: 1 });
   const reply = await attempt(shared).finally(hangUp);
   // An attempt that fails cannot know that an earlier one still waits, and takes their key along.
   // With a key from another door, the client may have got the lock there, and released it.
