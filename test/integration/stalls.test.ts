@@ -191,6 +191,24 @@ describe('a waiter at a lock', () => {
     }),
   );
 
+  it('leaves no key at its deadline, although the member of its second attempt was reset', () =>
+    run({}, async (slow) => {
+      const { etcd, leader } = await founded(slow);
+      await etcd.lock('lock').ttl(600).acquire();
+      const waiting = (await lock(slow, { 'grpc-timeout': '40S' }))();
+      await slow.sleep(2_000);
+      slow.calls.length = 0;
+      slow.stall(leader, 6_000);
+      await etcd.put('key', 'the write that stalls');
+      await slow.sleep(12_000);
+      const isWaiter = (value: unknown) => (value as Request).url?.includes('/wait/');
+      const second = slow.calls.find(({ values }) => isWaiter(values[0] ?? {}));
+      slow.site.object(must(second, 'a second attempt').object.replace('edgetcd/', '')).end();
+      expect((await waiting).message).toBe('context deadline exceeded');
+      await slow.sleep(2_000);
+      expect(await etcd.getAll().prefix('lock').count()).toBe(1);
+    }));
+
   it.each(['leader', 'follower'])('keeps its place if its first attempt fails at a %s', (role) =>
     run({}, async (slow) => {
       const { etcd, leader } = await founded(slow);
@@ -278,6 +296,18 @@ describe('a request with six connections', () => {
         expect(Date.now() - startMs).toBeLessThan(8_000);
       }),
   );
+
+  it('makes its calls at once beside observers of vacant elections', () =>
+    run({}, async (slow) => {
+      await founded(slow);
+      const etcd = slow.site.client({ binding: slow.site.door('fetch', { waitUntil: () => {} }) });
+      slow.invocation = new Invocation(null, 1, 6);
+      for (const name of 'abcde') void etcd.election(name).observe().next().catch(String);
+      await slow.sleep(50);
+      const startMs = Date.now();
+      await etcd.put('key', 'last');
+      expect(Date.now() - startMs).toBeLessThan(500);
+    }));
 
   it('does not limit the load of requests that share its client', () =>
     run({}, async (slow) => {

@@ -63,6 +63,8 @@ export interface RoutingHints {
   readonly isHarmless?: boolean;
   /** A waiter at a lock. */
   readonly waits?: boolean;
+  /** Its reply may begin only with an event, so no other call of its request may wait for it. */
+  readonly isHeadLate?: boolean;
   /** Lets a probe outlast the response, so that the gateway learns when a stall has ended. */
   readonly background?: Invocation['context'];
   /** The other calls of the Worker's request. */
@@ -306,11 +308,11 @@ function ignore(): void {}
 export async function watched<T extends Partial<ClusterHints>>(
   cluster: Cluster,
   member: string,
-  { read, waits, background, calls, whenSilent }: Partial<RoutingHints>,
+  { read, waits, isHeadLate, background, calls, whenSilent }: Partial<RoutingHints>,
   call: (heard: () => void) => Promise<T>,
 ): Promise<T> {
   const responsiveness = cluster.load.responsivenessOf(member);
-  const replied = calls?.begin(responsiveness);
+  const replied = calls?.begin(isHeadLate ? null : responsiveness);
   const sent = call(() => {
     replied?.();
     responsiveness.heard();

@@ -3,7 +3,7 @@ import { silenceLimits } from '../../shared/config/calls/silence.ts';
 import { within } from '../../shared/lib/timers.ts';
 
 interface OpenCall {
-  /** Null for a probe. */
+  /** Null for a probe, and for a stream whose head may be late. */
   readonly member: Responsiveness | null;
   readonly sinceMs: number;
 }

@@ -48,7 +48,9 @@ export async function openStream(
   };
   // A misspelled name would otherwise get an empty backup.
   const mustExist = path === '/v3/maintenance/snapshot';
-  const destination = { ...destinationOf(request, true), mustExist };
+  // An observer of an election without a leader gets nothing.
+  const isHeadLate = path === '/v3/election/observe';
+  const destination = { ...destinationOf(request, true), mustExist, isHeadLate };
   const isWatch = path === WATCH_PATH && !context.requireLeader;
   const { response, sent } = await connect(site, destination, isWatch, ask);
   if (typeof body !== 'string' && typeof sent === 'object') body.accepted(sent);
