@@ -141,7 +141,7 @@ const gateway: Door = {
       });
     }
     const result = members.post(call.path, call.body, headersOf(call)).then(errorIn);
-    await vi.waitUntil(() => attempts.length > 0, { interval: 1 });
+    await vi.waitUntil(() => attempts.length > 0, { interval: 1, timeout: TIMEOUT_MS });
     await vi.advanceTimersByTimeAsync(SILENT_MS);
     return { attempts, result };
   },
