@@ -215,8 +215,10 @@ function channelOf(url: string, options: EtcdOptions): Channel {
   // The fetch of a binding takes an http URL; a WebSocket takes a ws URL.
   const target = binding ? url : url.replace(/^http/, 'ws');
   const newSession = (preferred: string | undefined, http = newHttp()) => {
-    const query = preferred ? `?prefer=${preferred}` : '';
-    const open: typeof openAt = (at, protocols) => openAt(at + query, protocols);
+    const open: typeof openAt = (at, protocols) => {
+      const query = preferred ? `${at.includes('?') ? '&' : '?'}prefer=${preferred}` : '';
+      return openAt(at + query, protocols);
+    };
     return new SessionChannel(target, open, opensByToken(url) ? http : null);
   };
   // A replica cannot tell whether the cluster has a leader.

@@ -2,11 +2,17 @@ import { describe, expect, it } from 'vitest';
 import { Etcd, type EtcdOptions } from '../../src/client/index.ts';
 import { socketOpenerOf } from '../../src/client/transport/socket.ts';
 import { must } from '../../src/shared/lib/assert.ts';
-import { releaseOf } from '../support/testing/site.ts';
+import { OPERATOR_TOKEN, releaseOf } from '../support/testing/site.ts';
 import { SlowSite } from '../support/testing/slow_site.ts';
 
 const release = await releaseOf();
-const IDLE_MS = 180_000;
+const IDLE_MS = 120_000;
+const ROOT = { username: 'root', password: 'the-password-of-root' };
+const CLOSED = {
+  ETCD_ROOT_PASSWORD: ROOT.password,
+  ALLOW_NONE_AUTHENTICATION: '',
+  EDGETCD_CLUSTERS: 'on',
+};
 const NEVER_ASLEEP = { EDGETCD_QUIESCE_AFTER: '0' };
 
 const run = (variables: Record<string, string>, program: (slow: SlowSite) => Promise<void>) =>
@@ -25,8 +31,8 @@ function clientOf({ site }: SlowSite, members: readonly string[], options: EtcdO
   return new Etcd({ endpoints, fetch, webSocket, clock: site.clock, ...options });
 }
 
-async function founded(slow: SlowSite): Promise<string[]> {
-  const etcd = slow.site.client();
+async function founded(slow: SlowSite, options: EtcdOptions = {}): Promise<string[]> {
+  const etcd = slow.site.client(options);
   await etcd.put('key', 'first');
   await slow.sleep(2_000);
   return slow.roles(etcd);
@@ -108,17 +114,46 @@ describe.each<EtcdOptions>([{}, { transport: 'fetch' }, { transport: 'session' }
         expect(values).toEqual(['first', 'next']);
       }));
 
-    it('an idle cluster sleeps under a watch with three endpoints', () =>
+    it('a watch that begins at a member without peers leaves it', () =>
       run({}, async (slow) => {
-        using etcd = clientOf(slow, await founded(slow), options);
-        await valuesOf(etcd);
-        await slow.sleep(IDLE_MS);
-        const { awakeMs, rowsWritten } = slow;
-        await slow.sleep(IDLE_MS);
-        // A stream over HTTP keeps its member in memory. Checks by wakes would write 200 rows.
-        const inMemoryMs = options.transport === 'fetch' ? IDLE_MS : 0;
-        expect(slow.awakeMs - awakeMs).toBeLessThan(inMemoryMs + IDLE_MS / 20);
-        expect(slow.rowsWritten - rowsWritten).toBeLessThan(40);
+        const [leader = '', follower = '', last = ''] = await founded(slow);
+        slow.cutOff(follower);
+        using writer = clientOf(slow, [leader, last], {});
+        await writer.put('key', 'second');
+        using etcd = clientOf(slow, [follower, leader, last], options);
+        const values = await valuesOf(etcd, 1);
+        await slow.sleep(17_000);
+        expect(values).toEqual(['first', 'second']);
       }));
+
+    it.each([
+      ['a cluster with a password', CLOSED, { auth: ROOT }],
+      ['a named cluster', {}, { cluster: 'room' }],
+    ])('%s stays asleep under a watch, which still moves', (_, variables, own) =>
+      run(variables, async (slow) => {
+        const headers = { authorization: `Bearer ${OPERATOR_TOKEN}` };
+        const init = { method: 'PUT', body: '{"members":3}', headers };
+        if ('cluster' in own) await slow.site.binding.fetch('http://etcd/clusters/room', init);
+        const [leader = '', follower = '', last = ''] = await founded(slow, own);
+        const members = [follower, leader, last];
+        using etcd = clientOf(slow, members, { ...options, ...own, prefer: 'reads' });
+        await etcd.get('key');
+        await slow.sleep(30_000);
+        const rowsWritten = slow.rowsWritten;
+        const values = await valuesOf(etcd);
+        const { awakeMs } = slow;
+        await slow.sleep(IDLE_MS);
+        // A stream over HTTP keeps its member in memory, which writes a row for each check and each
+        // minute. Otherwise only the meter saves a sample now and then. A wake writes 15 rows.
+        const inMemoryMs = options.transport === 'fetch' ? IDLE_MS : 0;
+        expect(slow.rowsWritten - rowsWritten).toBeLessThan(inMemoryMs ? 15 : 5);
+        expect(slow.awakeMs - awakeMs).toBeLessThan(inMemoryMs + IDLE_MS / 100);
+        slow.cutOff(('cluster' in own ? 'clusters/room/' : '') + follower);
+        using writer = clientOf(slow, [leader, last], own);
+        await writer.put('key', 'next');
+        await slow.sleep(IDLE_MS / 2 + 17_000);
+        expect(values).toEqual(['next']);
+      }),
+    );
   },
 );

@@ -64,9 +64,6 @@ const CROWDED_TRY_MS_MAX = 60_000;
  */
 const LOGINS_MAX = 4;
 
-/** The streams that follow changes. Their silence tells the caller that nothing has changed. */
-const FOLLOWING_PATHS: readonly StreamPath[] = ['/v3/watch', '/v3/election/observe'];
-
 /** The options of a call, with what the client knows about its method. */
 export interface UnaryOptions extends WriteOptions, Partial<Limits> {
   /** The client may repeat the call although its outcome is unknown. */
@@ -308,11 +305,7 @@ export class Calls {
     try {
       const context = this.#context(token, { ...limits, signal: hangUp.signal });
       const own = { ...context, onSocket: options.onSocket, connectMs };
-      const open = (requireLeader: boolean) =>
-        endpoint.channel.stream(path, encoded, { ...own, requireLeader });
-      const mayMove = !isLone && !own.requireLeader && FOLLOWING_PATHS.includes(path);
-      const answers = mayMove ? endpoint.follow(open, hangUp) : open(own.requireLeader);
-      for await (const answer of answers) {
+      for await (const answer of endpoint.channel.stream(path, encoded, own)) {
         if (late) clearTimeout(late);
         if (this.closed.aborted) throw this.closed.reason;
         if (!('canceled' in answer && answer.canceled)) this.#tokens.accepted();
@@ -386,7 +379,9 @@ export class Calls {
   }
 
   #context(token: string | null, { signal = null, deadlineMs }: Limits): CallContext {
-    return { token, deadlineMs, requireLeader: this.#requireLeader, signal };
+    const requireLeader = this.#requireLeader;
+    const mayMove = !requireLeader && this.#endpoints.count > 1;
+    return { token, deadlineMs, requireLeader, mayMove, signal };
   }
 
   /** Registers a long-running call at the preferred endpoint. */

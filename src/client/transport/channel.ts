@@ -29,6 +29,8 @@ export interface CallContext {
   /** When the caller stops waiting, by the clock of limits.ts. Infinity: never. */
   readonly deadlineMs: number;
   readonly requireLeader: boolean;
+  /** The client has other endpoints, so a member without a leader should end its watches. */
+  readonly mayMove?: boolean;
   /** Aborts the call for its caller. The server may still execute a request in flight. */
   readonly signal: AbortSignal | null;
   readonly idempotency?: IdempotencyKey;

@@ -6,6 +6,7 @@ import {
   type SessionPath,
 } from '../../shared/api/session/methods.ts';
 import { Action } from '../../shared/api/session/request.ts';
+import { FOLLOWING_PATHS } from '../../shared/api/stream_call.ts';
 import { microtask } from '../../shared/lib/microtask.ts';
 import { connectionLost, type EtcdError, errorOf, sessionRefused } from '../error.ts';
 import { nowMs } from '../limits.ts';
@@ -94,11 +95,12 @@ export class ClientSession extends SessionConnection {
     if (request.length + ENVELOPE_BYTES > SESSION_FRAME_BYTES_MAX) {
       throw errorOf(Code.invalidArgument, `a request of ${request.length} bytes is too large`);
     }
-    const { deadlineMs } = context;
-    this.useIdentity(context);
+    const { token, deadlineMs } = context;
+    this.useToken(token);
     const leftMs = deadlineMs === Infinity ? 0 : Math.max(1, Math.ceil(deadlineMs - nowMs()));
     const operation = {
       isStream,
+      mayMove: context.mayMove === true && FOLLOWING_PATHS.includes(path),
       deadlineMs,
       answered: ({ response, more, failure, provenance }) => {
         if (failure !== null) to.fail(errorOf(failure.code, failure.message));

@@ -90,9 +90,7 @@ export class DefaultChannel extends HttpChannel {
         this.#hasOpened = true;
         this.#crowdedTries = 0;
         const message = fromJson(requestSchema(path), JSON.parse(request as string));
-        // A replica cannot tell whether the cluster has a leader.
-        const own = { ...context, requireLeader: context.requireLeader && !session.isAtReplica };
-        return yield* session.stream(path, session.encode(path, message), own);
+        return yield* session.stream(path, session.encode(path, message), context);
       }
       if (!isHold && this.#crowdedTries-- > 0) {
         await sleepBy(this.#clock, CROWDED_PAUSE_MS * Math.random(), over.signal);

@@ -1,9 +1,7 @@
-import { isError } from '../../shared/api/errors/classify.ts';
-import { CLIENT_ERRORS } from '../../shared/api/errors/client_errors.ts';
 import { Hedges, Responsiveness } from '../../shared/api/silence.ts';
 import { must } from '../../shared/lib/assert.ts';
 import { wallClock } from '../../shared/lib/timers.ts';
-import { Code, connectionLost, EtcdError, errorOf, isResumableOrLate } from '../error.ts';
+import { Code, connectionLost, EtcdError, isResumableOrLate } from '../error.ts';
 import { type HangUp, nowMs } from '../limits.ts';
 import type { CallContext, Channel } from './channel.ts';
 
@@ -22,12 +20,6 @@ const SILENT_MS = 1_500;
  */
 const LEADER_SEARCH_PAUSE_MS = 30_000;
 
-/**
- * How long a member that has no leader serves the watches that return to it. That is enough for
- * them to try the other endpoints first, also silent ones.
- */
-const LEADERLESS_MS = 10_000;
-
 /** An endpoint, and whether it responds. */
 export class Endpoint {
   readonly channel: Channel;
@@ -39,7 +31,6 @@ export class Endpoint {
   #open = 0;
   /** Start of the current silence: the last response, or the start of the first pending call. */
   #silentSinceMs = 0;
-  #leaderlessUntilMs = 0;
 
   constructor(channel: Channel) {
     this.channel = channel;
@@ -59,30 +50,6 @@ export class Endpoint {
       throw error;
     } finally {
       this.#open--;
-    }
-  }
-
-  /**
-   * Opens a stream that follows changes, for a client with other endpoints. A member without a
-   * leader may miss what the others commit, so the stream requires one. If it returns to a member
-   * that has just refused it, no other has taken it. It then runs here for a while anyway.
-   * @param hangUp ends the stream
-   */
-  async *follow<T>(
-    open: (requireLeader: boolean) => AsyncGenerator<T, void, void>,
-    hangUp: HangUp,
-  ): AsyncGenerator<T, void, void> {
-    const leftMs = this.#leaderlessUntilMs - nowMs();
-    const tryOthers = () => hangUp.abort(errorOf(...CLIENT_ERRORS.noLeader));
-    const timer = leftMs > 0 && setTimeout(tryOthers, leftMs);
-    try {
-      yield* open(!timer);
-    } catch (error) {
-      const isRefused = !timer && isError(error, CLIENT_ERRORS.noLeader);
-      if (isRefused) this.#leaderlessUntilMs = nowMs() + LEADERLESS_MS;
-      throw error;
-    } finally {
-      if (timer) clearTimeout(timer);
     }
   }
 

@@ -1,7 +1,7 @@
 import { freshnessHeaders, provenanceOf } from '../../shared/api/freshness.ts';
 import { type StreamMethods, WAITING_PATHS } from '../../shared/api/gen/messages.ts';
 import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../../shared/api/idempotency.ts';
-import { NOTHING_DONE } from '../../shared/api/stream_call.ts';
+import { FOLLOWING_PATHS, MAY_MOVE, NOTHING_DONE } from '../../shared/api/stream_call.ts';
 import { clientClosed, connectionLost, EtcdError, errorOf, notEtcd, reasonOf } from '../error.ts';
 import { HangUp, nowMs } from '../limits.ts';
 import type {
@@ -116,7 +116,7 @@ export class HttpChannel implements Channel {
     method: string,
     path: string,
     body: Encoded | null,
-    { token, deadlineMs, requireLeader, idempotency, freshness }: CallContext,
+    { token, deadlineMs, requireLeader, mayMove, idempotency, freshness }: CallContext,
     signal: AbortSignal,
     accept?: string,
   ): Promise<Response> {
@@ -135,7 +135,8 @@ export class HttpChannel implements Channel {
     const outlasts = path === '/v3/lease/revoke' && { keepalive: true };
     // The members' URLs need the path that a router in front of the gateway may remove.
     const base = path.startsWith('/v3/cluster/') && /\w(\/.*)/.exec(this.#url);
-    const query = base ? `?base=${base[1]}` : '';
+    const moves = mayMove && FOLLOWING_PATHS.includes(path);
+    const query = base ? `?base=${base[1]}` : moves ? `?${MAY_MOVE}=true` : '';
     return this.#fetcher.fetch(this.#url + path + query, { ...init, ...outlasts });
   }
 

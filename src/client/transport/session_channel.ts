@@ -4,6 +4,7 @@ import type { StreamMethods } from '../../shared/api/gen/messages.ts';
 import { WireWriter } from '../../shared/api/protobuf/wire.ts';
 import { protocolsOf } from '../../shared/api/session/bearer.ts';
 import { SESSION_PATH } from '../../shared/api/session/methods.ts';
+import { MAY_MOVE } from '../../shared/api/stream_call.ts';
 import { clientClosed, connectionLost, EtcdError, isResumable } from '../error.ts';
 import { nowMs, onAbort, within } from '../limits.ts';
 import { decodeBinary, encodeBinary } from './binary.ts';
@@ -147,11 +148,12 @@ export class SessionChannel implements Channel {
   }
 
   async #connectNow(context: CallContext): Promise<ClientSession> {
-    const { token, requireLeader, connectMs = CONNECT_MS_MAX } = context;
+    const { token, requireLeader, mayMove, connectMs = CONNECT_MS_MAX } = context;
     if (this.#connection?.welcome === null) await this.#checkAccess(context);
     // A deployment checks who may use a named cluster before it opens a session.
     const isSent = this.#http !== null && token !== null;
-    const opening = Promise.resolve(this.#open(this.#url, isSent ? protocolsOf(token) : []));
+    const url = mayMove ? `${this.#url}?${MAY_MOVE}=true` : this.#url;
+    const opening = Promise.resolve(this.#open(url, isSent ? protocolsOf(token) : []));
     try {
       const socket = await within(opening, { deadlineMs: nowMs() + connectMs });
       if (this.#connection) this.#replaced.push(this.#connection);

@@ -18,6 +18,13 @@ const SWEEP_MS = 1_000;
 const CALLS = { pingAfterMs: 5_000, lostAfterMs: 10_000 } as const;
 const STREAMS = { pingAfterMs: 20_000, lostAfterMs: 25_000 } as const;
 
+/**
+ * The pause between the checks of a sleeping member's quorum is half the time since a watch last
+ * got a response, within these limits. Each check starts the member and one of its peers.
+ */
+const QUORUM_CHECK_MS_MIN = 10_000;
+const QUORUM_CHECK_MS_MAX = 600_000;
+
 /** The client sends a frame at this size, even before the end of the turn. */
 const FRAME_BYTES = 256 * 1024;
 
@@ -31,6 +38,8 @@ export interface SessionIdentity {
 export interface Operation {
   /** A stream may be idle for long. */
   readonly isStream?: boolean;
+  /** A watch that the member ends if it has no leader, which it may notice only when asked. */
+  readonly mayMove?: boolean;
   /**
    * The connection cancels the operation at this time, by the clock of {@link nowMs}, and reports
    * the failure that a server would.
@@ -96,6 +105,9 @@ export class SessionConnection {
   #heardMs = Infinity;
   #pinged = false;
   #pingMs = this.#openedMs;
+  /** When an operation that may move last began or got a response. */
+  #changedMs = 0;
+  #quorumCheckMs = Infinity;
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** When the timer fires. */
   #checkMs = Infinity;
@@ -123,10 +135,10 @@ export class SessionConnection {
     return this.#operations.size;
   }
 
-  /** The server executes the next operations with this identity. Open ones keep theirs. */
-  useIdentity({ token, requireLeader }: SessionIdentity): void {
-    if (token === this.#identity.token && requireLeader === this.#identity.requireLeader) return;
-    this.#identity = { token, requireLeader };
+  /** The server executes the next operations under this token. */
+  useToken(token: string | null): void {
+    if (token === this.#identity.token) return;
+    this.#identity = { ...this.#identity, token };
     this.#flush();
     this.#hello();
   }
@@ -149,6 +161,7 @@ export class SessionConnection {
     // Silence before the first pending operation does not count, because no response was due.
     if (this.#operations.size === 0) this.#heardMs = Infinity;
     this.#operations.set(id, to);
+    if (to.mayMove) this.#changed();
     const own = idempotency?.since ? Action.repeat : action;
     this.#write({ id, method, request, timeoutMs, action: own, idempotency, freshness });
     this.#lastId = id;
@@ -275,6 +288,7 @@ export class SessionConnection {
     const operation = this.#operations.get(answer.id);
     // The client has canceled the operation.
     if (operation === undefined) return;
+    if (operation.mayMove) this.#changed();
     const { response, isPiece } = answer;
     const pieces = this.#pieces.get(operation);
     if (isPiece) {
@@ -285,6 +299,22 @@ export class SessionConnection {
     if (pieces === undefined || response === null) return operation.answered(answer);
     this.#pieces.delete(operation);
     operation.answered({ ...answer, response: concatBytes([...pieces, response]) });
+  }
+
+  #changed(): void {
+    this.#changedMs = nowMs();
+    this.#quorumCheckMs = Math.min(this.#quorumCheckMs, this.#changedMs + QUORUM_CHECK_MS_MIN);
+  }
+
+  /** A further hello makes a sleeping member check its quorum. An alarm would cost it a row. */
+  #checkQuorum(atMs: number): void {
+    const pauseMs = Math.max(QUORUM_CHECK_MS_MIN, (atMs - this.#changedMs) / 2);
+    this.#quorumCheckMs = atMs + Math.min(pauseMs, QUORUM_CHECK_MS_MAX);
+    const isAtMember = this.#welcome !== null && !this.#welcome.replicaReconnectMs;
+    if (!isAtMember || ![...this.#operations.values()].some(({ mayMove }) => mayMove)) return;
+    this.#flush();
+    this.#hello();
+    this.#flush();
   }
 
   /** Schedules the next check. One timer serves all of them. */
@@ -315,6 +345,7 @@ export class SessionConnection {
     }
     // A lease that the socket holds needs pings also while the server is not silent.
     if (atMs - this.#pingMs > STREAMS.lostAfterMs && !this.#pinged) this.ping();
+    if (atMs >= this.#quorumCheckMs) this.#checkQuorum(atMs);
     let nextMs = atMs + SWEEP_MS;
     const [code, message] = CLIENT_ERRORS.deadlineExceeded;
     for (const [id, to] of this.#operations) {

@@ -7,6 +7,7 @@ import { grpcTimeoutMs } from '../../shared/api/grpc_timeout.ts';
 import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../../shared/api/idempotency.ts';
 import { idempotencyOf } from '../../shared/api/idempotency_headers.ts';
 import { tokenOfProtocols } from '../../shared/api/session/bearer.ts';
+import { MAY_MOVE } from '../../shared/api/stream_call.ts';
 import type { Deployment } from './deployment.ts';
 import { Parameters } from './http/parameters.ts';
 import { requestQuery } from './http/path.ts';
@@ -45,11 +46,13 @@ function sentToken(headers: Pick<Headers, 'get'>): string | null {
 
 /**
  * Adds the options of the query. etcd ignores the query; here `utf8=true` adds bytes as text to the
- * response. @throws EtcdError
+ * response, and `may_move=true` lets a watch leave a member without a leader. @throws EtcdError
  */
 export function withQuery(context: CallContext, query: string): CallContext {
-  if (!query.includes('utf8')) return context;
-  return new Parameters(query).flag('utf8') ? { ...context, utf8: true } : context;
+  if (query === '') return context;
+  const parameters = new Parameters(query);
+  const [utf8, mayMove] = [parameters.flag('utf8'), parameters.flag(MAY_MOVE)];
+  return { ...context, ...(utf8 && { utf8 }), ...(mayMove && { mayMove }) };
 }
 
 /** Adds the rights that the deployment has given the request. */

@@ -56,6 +56,11 @@ export interface CallContext {
   readonly timeoutMs: number | null;
   /** Grpc-Metadata-Hasleader: the call fails at once if there is no leader. */
   readonly requireLeader: boolean;
+  /**
+   * `?may_move=true`: the client has other endpoints. A member without a leader serves its watches
+   * only briefly. Replicas and members of earlier releases ignore it.
+   */
+  readonly mayMove?: boolean;
   /** For a write that must take effect only once. Members of earlier releases ignore it. */
   readonly idempotency?: IdempotencyKey | undefined;
   /** For a read that a copy may answer. Members of earlier releases ignore it. */

@@ -35,6 +35,12 @@ export const EARLY_HEAD = ['x-edgetcd-early-head', '1'] as const;
  */
 export const NOTHING_DONE = [RETRY_HEADER, '1'] as const;
 
+/** The streams that follow changes. Their silence tells the caller that nothing has changed. */
+export const FOLLOWING_PATHS: readonly string[] = ['/v3/watch', '/v3/election/observe'];
+
+/** The query parameter for {@link CallContext.mayMove}. */
+export const MAY_MOVE = 'may_move';
+
 export interface StreamCall {
   readonly delivery: Delivery;
   /** The gateway's path: `/v3/watch`. */

@@ -57,8 +57,8 @@ export const sleepLimits = {
   /** How long the cluster sleeps before a member wakes it for a socket that requires a leader. */
   quorumCheckMs: 10_000,
   /**
-   * The longest time between checks for a WebSocket that requires a leader. Each check keeps the
-   * members in memory for about ten seconds, a sixtieth of this time.
+   * The longest time between checks for a WebSocket that requires a leader, and for a watch that
+   * may move. Each check keeps members in memory for about ten seconds, a sixtieth of this time.
    */
   quorumCheckMsMax: 10 * 60_000,
   /**

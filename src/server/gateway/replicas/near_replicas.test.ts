@@ -56,6 +56,7 @@ describe('a replica gets', () => {
     expect(await send('/v3/watch?key_utf8=a', events)).toEqual([OC]);
     expect(await first(send('/v3/watch', socket))).toBe(OC);
     expect(await first(send('/v3/session?prefer=watches', socket, 'NA'))).toBe('replicas/enam/0');
+    expect(await post('/v3/watch?may_move=true', {}, 'AF')).toEqual(['replicas/eeur/0']);
     expect(await send('/v3/session?prefer=reads', socket, 'EU')).toEqual(['m1']);
     expect(await send('/v3/lease/keepalive', socket, 'EU')).toEqual(['m1']);
   });

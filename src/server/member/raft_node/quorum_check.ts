@@ -4,8 +4,11 @@ import type { MemberEnvironment } from '../environment.ts';
 import type { Part } from '../part.ts';
 import type { Node } from './node.ts';
 
-/** How a client waits. Unlike a request, a WebSocket lets the platform evict its member. */
-export type Waiting = 'request' | 'socket';
+/**
+ * How a client waits. Unlike a request, a WebSocket lets the platform evict its member. A `watch`
+ * is a request that may move, and accepts rarer checks.
+ */
+export type Waiting = 'request' | 'watch' | 'socket';
 
 /**
  * A sleeping member hears nothing, whether its peers are well or not. So it relies on the quorum
@@ -13,7 +16,7 @@ export type Waiting = 'request' | 'socket';
  * A member that is cut off then wakes, and loses its leader as if it had been awake.
  *
  * A request keeps the member in memory, so it checks by a timer and a quorum read, which leave
- * the cluster asleep. A socket needs an alarm, which wakes it.
+ * the cluster asleep. A socket needs an alarm, which wakes it, unless its client asks for reads.
  */
 export class QuorumCheck implements Part {
   readonly tasks = {
@@ -21,13 +24,14 @@ export class QuorumCheck implements Part {
   };
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
-  readonly #waiting: Record<Waiting, number> = { request: 0, socket: 0 };
+  readonly #waiting: Record<Waiting, number> = { request: 0, watch: 0, socket: 0 };
   /** An instance that starts in a sleeping cluster has confirmed nothing. */
   #confirmedMs = Number.NEGATIVE_INFINITY;
   #hasNewClient = false;
   /** Null while the heartbeats check the quorum. */
   #checkMs: number | null = null;
-  #cancelRead = (): void => {};
+  #nextRead: { readonly atMs: number; cancel(): void } | null = null;
+  #readMs = Number.NEGATIVE_INFINITY;
 
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
@@ -47,12 +51,19 @@ export class QuorumCheck implements Part {
     if (!this.#isSoleVoter) this.#node.wake();
   }
 
+  /** A client asks for a check that leaves the cluster asleep. Many such clients share one. */
+  checkAsleep(): void {
+    const isDue = this.#environment.nowMs() >= this.#readMs + limits.quorumTrustMs;
+    if (isDue && this.#node.isQuiescent && !this.#isSoleVoter) this.#read();
+  }
+
   /** Repeats the check for a client. @returns a function that ends this */
   repeatFor(waiting: Waiting): () => void {
     this.#waiting[waiting]++;
+    if (waiting !== 'socket' && this.#node.isQuiescent && !this.#isSoleVoter) this.#readLater();
     return () => {
       this.#waiting[waiting]--;
-      if (this.#waiting.request === 0) this.#cancelRead();
+      if (this.#waiting.request + this.#waiting.watch === 0) this.#cancelRead();
     };
   }
 
@@ -63,9 +74,9 @@ export class QuorumCheck implements Part {
 
   suspend(): void {
     this.#confirmedMs = this.#environment.nowMs();
-    const { request, socket } = this.#waiting;
-    if (request + socket === 0 || this.#isSoleVoter) return;
-    if (request > 0) this.#readLater();
+    const { request, watch, socket } = this.#waiting;
+    if (request + watch + socket === 0 || this.#isSoleVoter) return;
+    if (request + watch > 0) this.#readLater();
     if (socket === 0) return;
     const nowMs = this.#environment.wallClockMs();
     const { quorumCheckMs, quorumCheckMsMax } = limits;
@@ -75,12 +86,29 @@ export class QuorumCheck implements Part {
       nowMs + Math.min(Math.max(quorumCheckMs, Math.floor(idleMs / 2)), quorumCheckMsMax);
   }
 
-  #readLater(): void {
+  /** An earlier read that is planned stays. */
+  #readLater(pauseMs: number = limits.quorumReadMs): void {
+    const atMs = this.#environment.nowMs() + pauseMs;
+    if (this.#nextRead !== null && this.#nextRead.atMs <= atMs) return;
+    this.#cancelRead();
+    const cancel = this.#environment.setTimer(() => {
+      this.#nextRead = null;
+      const longerMs = Math.min(Math.ceil(1.5 * pauseMs), limits.quorumCheckMsMax);
+      this.#readLater(this.#waiting.request > 0 ? limits.quorumReadMs : longerMs);
+      this.#read();
+    }, pauseMs);
+    this.#nextRead = { atMs, cancel };
+  }
+
+  #cancelRead(): void {
+    this.#nextRead?.cancel();
+    this.#nextRead = null;
+  }
+
+  #read(): void {
     const environment = this.#environment;
-    this.#cancelRead = environment.setTimer(() => {
-      this.#readLater();
-      this.#node.barrier(requestTimeoutMs(environment.config.electionTimeoutMs), () => {}, true);
-    }, limits.quorumReadMs);
+    this.#readMs = environment.nowMs();
+    this.#node.barrier(requestTimeoutMs(environment.config.electionTimeoutMs), () => {}, true);
   }
 
   /** When the cluster first slept after the last revision and the last new client. */

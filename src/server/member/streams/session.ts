@@ -211,6 +211,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
 
   #greet(hello: Hello, { dispatcher: { member }, sessions }: SocketService): void {
     const { version, token, requireLeader, takesPieces = false } = hello;
+    if (this.#greeted && this.#opener.mayMove) member.quorumCheck?.checkAsleep();
     this.#greeted = true;
     this.#takesPieces = takesPieces;
     const opener = { ...this.#opener, requireLeader };

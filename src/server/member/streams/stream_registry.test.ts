@@ -370,6 +370,14 @@ describe('over time', () => {
     expect(suspend(member.quorumCheck)).toBeNull();
   });
 
+  it('the clients that ask for a check of a sleeping quorum share one read', () => {
+    const { member } = setUp();
+    Object.assign(member.fakeNode, { peers: ['2', '3'], isQuiescent: true });
+    const barrier = vi.spyOn(member.fakeNode, 'barrier');
+    for (let i = 0; i < 40; i++) member.quorumCheck.checkAsleep();
+    expect(barrier).toHaveBeenCalledExactlyOnceWith(expect.any(Number), expect.anything(), true);
+  });
+
   it('such a stream ends three election timeouts after the loss of the leader, others continue', () => {
     const { member, streams, open } = setUp();
     const [needs, does] = [open(needy).sink, open().sink];

@@ -1,6 +1,7 @@
 import type { CallContext } from '../../../shared/api/call.ts';
 import { type Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import type { Method } from '../../../shared/api/methods.ts';
+import { FOLLOWING_PATHS } from '../../../shared/api/stream_call.ts';
 import { limits } from '../../../shared/config.ts';
 import type { Schedule } from '../platform/timers.ts';
 import type { StreamRoute } from '../requests/service.ts';
@@ -36,6 +37,8 @@ export class StreamRegistry implements StreamOwner {
   readonly #awaitingRoom = new Set<() => void>();
   #cancelSweep: (() => void) | null = null;
   #cancelLeaderless: (() => void) | null = null;
+  /** Streams that may move return if no member has a leader. A crowd of them then stays longer. */
+  #returnMs = 0;
 
   constructor(dispatcher: Dispatcher, schedule: Schedule) {
     this.schedule = schedule;
@@ -104,12 +107,14 @@ export class StreamRegistry implements StreamOwner {
     if (this.#hasLeader || !this.#member.quorumCheck) {
       this.#cancelLeaderless?.();
       this.#cancelLeaderless = null;
+      this.#returnMs = 0;
       return;
     }
     const { electionTimeoutMs } = this.#member.environment.config;
-    const ms = limits.streamLeaderLossElections * electionTimeoutMs;
+    const ms = limits.streamLeaderLossElections * electionTimeoutMs + this.#returnMs;
     this.#cancelLeaderless ??= this.schedule(() => {
       this.#cancelLeaderless = null;
+      this.#returnMs = this.#requiringLeader.size * limits.sessionReturnMs;
       for (const stream of [...this.#requiringLeader.keys()]) stream.end(EtcdError.of('noLeader'));
     }, ms);
   }
@@ -133,9 +138,15 @@ export class StreamRegistry implements StreamOwner {
     this.#open.add(stream);
     if (stream.sink.sendHeartbeat) this.addHeartbeat(stream.sink as Heartbeat);
     const { quorumCheck } = this.#member;
-    if (!stream.context.requireLeader || !quorumCheck) return;
-    const waiting = stream.sink.sendHeartbeat ? 'request' : 'socket';
-    this.#requiringLeader.set(stream, quorumCheck.repeatFor(waiting));
+    const { requireLeader, mayMove } = stream.context;
+    const moves = mayMove && FOLLOWING_PATHS.includes(stream.method.path);
+    if (!(requireLeader || moves) || !quorumCheck) return;
+    // The client of a session that may move asks for the checks itself.
+    const ofSocket = requireLeader ? 'socket' : null;
+    const ofRequest = requireLeader ? 'request' : 'watch';
+    const waiting = stream.sink.sendHeartbeat ? ofRequest : ofSocket;
+    this.#requiringLeader.set(stream, waiting ? quorumCheck.repeatFor(waiting) : () => {});
+    if (!this.#hasLeader) this.leaderChanged();
   }
 
   closed(stream: ServerStream, code: Code): void {
