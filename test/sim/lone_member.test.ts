@@ -4,6 +4,7 @@ import { DowngradeInfoSetSchema, MemberAddSchema } from '../../src/shared/api/ge
 import { Lease } from '../../src/shared/api/gen/rpc_pb.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { CalmCluster } from './calm_cluster.ts';
+import { runSeeds } from './run.ts';
 import { callMethod, contextOf } from './runtime.ts';
 
 /** What the log of a lone member implies. The simulator's disk checks each load against P2. */
@@ -127,4 +128,9 @@ it('a downgrade writes the rows that earlier releases read', async () => {
     });
     await lone.coldWake(() => lone.put(key));
   }
+});
+
+it('a lone member that never sleeps compacts its log after a task has flushed', async () => {
+  const range = { first: 701_738, count: 1, step: 1, size: 1, profile: 'leases' } as const;
+  expect((await runSeeds(range)).failure).toBeNull();
 });

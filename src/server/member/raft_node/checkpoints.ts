@@ -108,6 +108,11 @@ export class Checkpoints {
     this.#flushShare = randomShare(this.#policy);
   }
 
+  /** A task has flushed. A lone member that never sleeps has no next turn to compact its log. */
+  needsTurn({ flushedIndex }: StateMachine, group: Group): boolean {
+    return flushedIndex > this.#flushedIndex && this.#policy.quiesceAfterMs === 0 && group.isAlone;
+  }
+
   /** The rows flushed up to here are durable. */
   durable(flushedIndex: number): void {
     this.#durableIndex = flushedIndex;

@@ -302,7 +302,10 @@ export class Node {
   /** An error stops the member: no instance may continue from a partial change. */
   guard<T>(work: () => T): T | null {
     try {
-      return this.#stopped ? null : work();
+      if (this.#stopped) return null;
+      const result = work();
+      if (this.#checkpoints.needsTurn(this.machine, this.#raft)) this.#scheduler.schedule();
+      return result;
     } catch (error) {
       this.#fail(error);
       return null;
