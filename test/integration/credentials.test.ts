@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Code, Etcd, type EtcdOptions } from '../../src/client/index.ts';
 import { builtModule } from '../support/testing/build.ts';
@@ -109,12 +110,12 @@ describe('a service binding', () => {
 });
 
 describe('clients with a password', () => {
-  /** @param hangs the first login never ends */
-  function isolate(hangs = false) {
+  /** @param first the response to the first login */
+  function isolate(first?: Promise<Response>) {
     const seen = { logins: 0 };
     const fetch = (url: string, init?: RequestInit) => {
       const isFirst = url.endsWith('/authenticate') && ++seen.logins === 1;
-      return isFirst && hangs ? new Promise<never>(() => {}) : cluster.binding.fetch(url, init);
+      return (isFirst && first) || cluster.binding.fetch(url, init);
     };
     const binding = { fetch };
     const client = (options?: EtcdOptions) => new Etcd({ binding, auth: ROOT, ...options });
@@ -122,12 +123,13 @@ describe('clients with a password', () => {
   }
 
   it('log in once for a burst, and then read from the isolate', async () => {
-    const { seen, client } = isolate();
+    // The hash comes first, because it pauses this process for longer than a client's claim lasts.
+    const init = { method: 'POST', body: '{"name":"root","password":"secret"}' };
+    const login = await cluster.binding.fetch('http://etcd/v3/auth/authenticate', init);
+    const { seen, client } = isolate(sleep(30, login));
     const read = () => client({ maxStalenessMs: 60_000 }).get('a').response();
     await Promise.all(Array.from({ length: 20 }, read));
-    expect((await read()).source).toBe('isolate');
-    // On a busy machine the hash pauses this process, and one other client may then take over.
-    expect(seen.logins).toBeLessThanOrEqual(2);
+    expect([(await read()).source, seen.logins]).toEqual(['isolate', 1]);
   });
 
   it('share nothing with another password, user or cluster', async () => {
@@ -168,7 +170,7 @@ describe('clients with a password', () => {
   });
 
   it('do not wait for the login of a request that has ended', async () => {
-    const { seen, client } = isolate(true);
+    const { seen, client } = isolate(new Promise(() => {}));
     // The platform ends the timers of a request, and settles none of its promises.
     vi.spyOn(globalThis, 'setInterval').mockReturnValueOnce(0 as never);
     using ended = client();
