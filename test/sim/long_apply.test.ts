@@ -99,3 +99,8 @@ it('an election that waits for unapplied entries does not hold up their slices',
   });
   expect(failure?.violation).toBeUndefined();
 });
+
+it('a member that catches up pauses between the flushes of cheap entries', async () => {
+  const seeds = { first: 710_258, count: 1, step: 1, size: 5, profile: 'locks' } as const;
+  expect((await runSeeds(seeds)).failure?.violation).toBeUndefined();
+});

@@ -4,6 +4,8 @@ export const sliceLimits = {
   sliceRows: 8_192,
   sliceBytes: 4 * 1024 * 1024,
   sliceObjects: 65_536,
+  /** One slice of entries with the flushes between them, which may cost far more than they do. */
+  catchUpSlicesMax: 4,
   /**
    * The shortest pause between two slices of any long work. If the platform holds SQLite's clock
    * too, the member's clock advances only by this pause, however long a slice takes. Its timers

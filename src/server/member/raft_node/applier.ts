@@ -45,6 +45,8 @@ export class Applier {
   #backlog: readonly Entry[] = [];
   /** What earlier batches have used of this slice. */
   #usedSlices = 0;
+  /** The budget's total at which these batches pause, because of the flushes between them. */
+  #pauseAt: number | null = null;
   #areMembersTouched = false;
   /** See {@link stalledMs}: the time of earlier entries, and when that of this one begins. */
   #stalledMs = 0;
@@ -85,9 +87,10 @@ export class Applier {
     const entries = this.isBusy ? [...this.#backlog, ...further] : further;
     const { budget, appliedIndex: before } = this.#machine;
     const startAt = budget.total - this.#usedSlices;
+    const pauseAt = this.#pauseAt ?? budget.total + limits.catchUpSlicesMax;
     const results: ApplyResult[] = [];
     for (const entry of entries) {
-      if (budget.total >= startAt + 1) break;
+      if (budget.total >= Math.min(startAt + 1, pauseAt)) break;
       const result = this.#applyOne(entry);
       if (result !== null) {
         results.push(result);
@@ -97,7 +100,9 @@ export class Applier {
     }
     const count = this.#machine.appliedIndex - before;
     this.#backlog = entries.slice(count);
-    this.#usedSlices = hasMore && !this.isBusy ? budget.total - startAt : 0;
+    const goesOn = hasMore && !this.isBusy;
+    this.#usedSlices = goesOn ? budget.total - startAt : 0;
+    this.#pauseAt = goesOn ? pauseAt : null;
     if (count > 0 || !this.isBusy) this.#endStall(nowMs);
     else this.#stallsAtMs = Math.min(this.#stallsAtMs, nowMs + limits.stallGraceMs);
     // The core has the configuration of the last entry that it has handed out.
