@@ -1,4 +1,5 @@
 import { existsSync, realpathSync } from 'node:fs';
+import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import { textValue } from '../node/common/flag_values.ts';
 import { isOwnerUrl } from '../shared/api/owner_route.ts';
@@ -94,12 +95,14 @@ function endpointsOf(line: CommandLine): string[] {
 
 /** What the rule needs to know about this machine, for a command in the directory. */
 export function factsOf(environment: Environment, directory = '.', scopes?: Scopes): Facts {
-  const folder = existsSync(directory) ? realpathSync(directory) : resolve(directory);
+  const real = (path: string) => (existsSync(path) ? realpathSync(path) : resolve(path));
+  const folder = real(directory);
+  const isHome = folder === real(environment['HOME'] ?? homedir());
   const projects = projectsAround(folder);
   const folders = projects.length > 0 ? projects.map((it) => it.folder) : [folder];
   let logins: Logins | undefined;
   return {
-    place: { folder, repository: repositoryOf(folder), projects },
+    place: { folder, repository: repositoryOf(folder), isHome, projects },
     logins: () => (logins ??= loginsIn(scopes ?? readProfiles(environment))),
     devs: findDevServers(folders, environment),
   };

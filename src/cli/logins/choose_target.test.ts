@@ -25,6 +25,7 @@ const WORKERS: Readonly<Record<string, Worker>> = {
   '/repo/apps/store': embedding('store', { firstCommit: 'r' }),
   '/repo/apps/billing': embedding('billing'),
   '/repo/apps/web': { ...app('web'), firstCommit: 'r' },
+  '/me/code/apps/wiki': embedding('wiki'),
   '/clone': embedding('blog', { firstCommit: 'a' }),
   '/twin': embedding('blog', { firstCommit: 'a' }),
   '/worktree': embedding('blog'),
@@ -49,7 +50,7 @@ class Machine {
     for (let at = folder; at !== '/' && !projects.at(-1)?.hasMembers; at = dirname(at)) {
       projects.push(...[this.#projectIn(at)].flatMap((project) => project ?? []));
     }
-    return { folder, repository: repositoryOf(folder), projects };
+    return { folder, repository: repositoryOf(folder), isHome: folder === '/me', projects };
   }
 
   choose(folder: string, flags: Flags = {}): Choice {
@@ -113,6 +114,7 @@ function textOf(choice: Choice): string {
 
 const [PROD, REMOTE, LOCAL] = [{ profile: 'prod' }, { isRemote: true }, { isLocal: true }];
 const [STORE, BILLING, WEB] = ['/repo/apps/store', '/repo/apps/billing', '/repo/apps/web'];
+const WIKI = '/me/code/apps/wiki';
 
 /** What has happened, the folder of the command, its target, and its flags. */
 type Case = readonly [steps: string, folder: string, target: string, flags?: Flags];
@@ -171,6 +173,14 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     [`login ${STORE} prod, login /repo test test`, STORE, 'prod', PROD],
     [`login ${STORE} prod, login /repo test test, switch ${STORE} prod`, STORE, 'prod'],
     [`login /repo test test, login ${STORE} prod`, STORE, 'prod'],
+  ],
+  'a project without git': [
+    [`login ${WIKI} wiki, login /me other`, WIKI, 'wiki'],
+    [`login ${WIKI} wiki, login /me/notes other`, WIKI, 'wiki'],
+    [`0.5.0 ${WIKI} wiki, login /notes other`, WIKI, 'wiki'],
+    [`login ${WIKI} wiki, login /me/code test test`, WIKI, 'reads test: test,wiki'],
+    [`login /me/code test test, login ${WIKI} wiki`, WIKI, 'wiki'],
+    [`login ${WIKI} wiki, login /me/code test, move ${WIKI} /a`, '/a', 'reads test: test,wiki'],
   ],
   'a Worker without members': [
     [`login ${STORE} store`, WEB, 'store'],

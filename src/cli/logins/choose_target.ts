@@ -9,6 +9,8 @@ import type { Project } from './project.ts';
 export interface Place {
   readonly folder: string;
   readonly repository: string | null;
+  /** The user's home contains most projects, so a login there says nothing about any of them. */
+  readonly isHome?: boolean;
   /** Those that contain the folder, from the nearest one to the first with members. */
   readonly projects: readonly Project[];
 }
@@ -74,8 +76,7 @@ export function chooseTarget(flags: Flags, { place, logins, devs }: Facts): Choi
 function mayBeMeant({ folder }: RunningDev, place: Place, { project }: Login): boolean {
   if (place.projects.some((each) => each.folder === project?.folder)) return false;
   if (folder === project?.folder && place.projects.length > 0) return true;
-  const isAbove = sharedDepth(folder, place.folder) === folder.split(sep).length;
-  return isAbove && !place.projects.at(-1)?.hasMembers;
+  return contains(folder, place.folder) && !place.projects.at(-1)?.hasMembers;
 }
 
 function currentLogin(place: Place, { saved, current }: Logins): Choice {
@@ -158,14 +159,19 @@ function outranks(common: Login, { order, project, isGone }: Login, place: Place
  * @param own the project's logins, which know where the repository was before a move
  */
 function isRival(login: Login, here: Project, own: readonly Login[]): boolean {
-  const { project, profile, repository } = login;
+  const { project, profile, repository, typedIn } = login;
   if (project !== null) {
     const isOther = project.hasMembers !== here.hasMembers;
     return isOther && here.repository !== null && isNeighbor(login, here);
   }
   if (repository === undefined) return own.some((each) => isSameTarget(each.profile, profile));
   if (own.every((it) => !it.isGone && it.project?.folder !== here.folder)) return true;
-  return [here, ...own.filter(({ isGone }) => isGone)].some((it) => it.repository === repository);
+  const moved = own.filter(({ isGone }) => isGone);
+  if (repository !== null) return [here, ...moved].some((it) => it.repository === repository);
+  // Without git, only a folder around the project is known to belong to it.
+  return [here, ...moved.map((it) => it.project)].some(
+    (it) => it?.repository === null && typedIn !== undefined && contains(typedIn, it.folder),
+  );
 }
 
 /** Whether the login's project is in the same repository, or both are in none. */
@@ -238,6 +244,10 @@ export function isOf(here: Project, { project, isGone }: Login): boolean {
 function mayBeOf(here: Project, { project, isGone }: Login): boolean {
   if (project === null) return false;
   return project.worker === undefined ? isGone : project.worker === here.worker;
+}
+
+function contains(folder: string, path: string): boolean {
+  return sharedDepth(folder, path) === folder.split(sep).length;
 }
 
 /** The number of folders with which both paths begin. */

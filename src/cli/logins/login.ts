@@ -31,6 +31,8 @@ export interface Login {
   readonly order: number;
   /** The repository of the folder in which it was typed. Earlier releases recorded none. */
   readonly repository?: string | null | undefined;
+  /** That folder, unless it is the user's home. */
+  readonly typedIn?: string | undefined;
 }
 
 export interface Logins {

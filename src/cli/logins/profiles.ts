@@ -8,7 +8,7 @@ import { isSameTarget, type Login, type Logins, type Profile } from './login.ts'
 import { type Project, projectAt } from './project.ts';
 
 /** When and where a name was last saved or selected. */
-type Stamp = Pick<Login, 'order' | 'repository'>;
+type Stamp = Pick<Login, 'order' | 'repository' | 'typedIn'>;
 
 /** The logins in one project's folder, or those outside of all projects. */
 export interface Scope {
@@ -157,7 +157,7 @@ function whereOf(
 /** Makes the profile the current one of the place. */
 export function withLogin(
   before: Scopes,
-  { projects: [project], repository }: Place,
+  { projects: [project], repository, folder: typedIn, isHome }: Place,
   name: string,
   profile: Profile,
   projectIn = projectAt,
@@ -173,7 +173,7 @@ export function withLogin(
   const parts = [...moved, folder].flatMap((each) => scopes.get(each) ?? []);
   for (const each of moved) scopes.delete(each);
   const profiles: Scope['profiles'] = Object.assign({}, ...parts.map((it) => it.profiles));
-  const stamp = { [name]: { order: nextOrder(before), repository } };
+  const stamp = { [name]: { order: nextOrder(before), repository, ...(!isHome && { typedIn }) } };
   const stamps = Object.assign({}, ...parts.map((it) => it.stamps), stamp);
   const scope = { current: name, profiles, stamps, project };
   const [meaning, other] = meaningsOf(scopes.set(folder, scope), folder, name);
