@@ -277,6 +277,18 @@ describe('a request with six connections', () => {
     updates: (etcd, i) => etcd.update(`count/${i}`, (kv) => (kv?.number() ?? 0) + 1),
     'large puts': (etcd, i) => etcd.put(`large/${i}`, LARGE),
     locks: (etcd, i) => etcd.lock(`lock/${i}`).do(() => {}),
+    'puts of 100 kB': (etcd, i) => etcd.put(`large/${i}`, 'v'.repeat(100_000)),
+    'transactions with reads': (etcd, i) =>
+      etcd
+        .txn()
+        .then(etcd.put(`key/${i}`).value('v'), etcd.get('key'))
+        .commit(),
+    'loops of puts': async (etcd, i) => {
+      for (let round = 0; round < 5; round++) {
+        await new Promise((resolve) => setTimeout(resolve, 1 + ((7 * i + 13 * round) % 23)));
+        await etcd.put(`key/${i}`, 'v');
+      }
+    },
   };
   const all = (etcd: Etcd, name: string, count: number) =>
     Promise.all(Array.from({ length: count }, (_, i) => WORK[name]?.(etcd, i)));
@@ -296,6 +308,42 @@ describe('a request with six connections', () => {
         expect(Date.now() - startMs).toBeLessThan(8_000);
       }),
   );
+
+  it.each(Object.keys(WORK).flatMap((name) => [5, 6, 20].map((count) => [name, count] as const)))(
+    'pays little for that with its %s (%i)',
+    (name, count) =>
+      run({}, async (slow) => {
+        const { etcd: uncounted } = await founded(slow);
+        const counted = slow.site.client({ binding: slow.site.door('fetch', { waitUntil() {} }) });
+        slow.invocation = new Invocation(null, 1, 6);
+        const timed = async (etcd: Etcd) => {
+          await all(etcd, name, count);
+          const startMs = Date.now();
+          await all(etcd, name, count);
+          return Date.now() - startMs;
+        };
+        // A second round of calls would nearly double the time.
+        expect(await timed(counted)).toBeLessThanOrEqual(1.4 * (await timed(uncounted)));
+      }),
+  );
+
+  it('gets more values from its transactions than one reply can carry', () =>
+    run({}, async (slow) => {
+      await founded(slow);
+      const etcd = slow.site.client({ binding: slow.site.door('fetch', { waitUntil() {} }) });
+      const value = 'v'.repeat(400_000);
+      await etcd.put('key', value);
+      const commit = (_: unknown, i: number) =>
+        etcd
+          .txn()
+          .then(etcd.put(`key/${i}`).value('v'), etcd.get('key'))
+          .commit();
+      for (const { results } of await Promise.all(Array.from({ length: 20 }, commit))) {
+        const [, read] = results;
+        expect(read?.type === 'range' && read.kvs[0]?.string().length).toBe(value.length);
+      }
+      expect(slow.calls.some(({ method }) => method === 'batch')).toBe(true);
+    }));
 
   it('makes its calls at once beside observers of vacant elections', () =>
     run({}, async (slow) => {

@@ -41,6 +41,8 @@ interface Batch {
   readonly isShared: boolean;
   readonly expected: number;
   readonly openedMs: number;
+  /** The sum of its calls' shares. It is full at 1. */
+  filled: number;
   isSent: boolean;
   /** Rises while its sender waits for the reply. */
   beats: number;
@@ -65,16 +67,29 @@ const MICROTASKS = 8;
 const ROUTES_MAX = 32;
 
 /**
- * Whether the call may share a batch. Values would make the response of a write large.
- * @param isBusy its request is short of connections, so that a transaction or a grant would wait
+ * How much of a batch the call fills. Values would make the response of a write large.
+ * @param isBusy its request is short of connections, so that the call might wait for one
+ * @returns null if the call goes alone
  */
-export function isBatched([path, body]: BatchedCall, traits?: BodyTraits, isBusy = false): boolean {
-  if (body.length > batchLimits.bodyCharsMax || traits?.asksForValues) return false;
+export function shareOfBatch(
+  [path, body]: BatchedCall,
+  traits?: BodyTraits,
+  isBusy = false,
+): number | null {
+  const { callsMax, bodyCharsMax, sumCharsMax, valueCallsMax } = batchLimits;
   const method = methodOf(path);
-  return method?.batch === true || (isBusy && Boolean(method?.keyedAs));
+  const isSmall = body.length <= bodyCharsMax && !traits?.asksForValues;
+  const mayShare = isBusy
+    ? method?.batch || method?.keyedAs || method?.urgent
+    : method?.batch && isSmall;
+  if (!mayShare) return null;
+  return Math.max(
+    1 / (traits?.asksForValues ? valueCallsMax : callsMax),
+    body.length / sumCharsMax,
+  );
 }
 
-function callAfter([path, body, context]: BatchedCall, elapsedMs: number): BatchedCall {
+export function callAfter([path, body, context]: BatchedCall, elapsedMs: number): BatchedCall {
   return [path, body, contextAfter(context, elapsedMs)];
 }
 
@@ -100,6 +115,7 @@ export class CallBatches {
   /**
    * @param route equal for all calls that `send` may deliver
    * @param isKeptAlive other requests may join, because the platform keeps this one alive
+   * @param share from {@link shareOfBatch}
    */
   call(
     route: string,
@@ -108,6 +124,7 @@ export class CallBatches {
     send: Send,
     repeat?: Repeat,
     whenSilent?: Silent,
+    share = 1 / batchLimits.callsMax,
   ): Promise<Result> {
     const isShared = isKeptAlive && this.#mayShare;
     const key = isShared ? `shared ${route}` : route;
@@ -131,6 +148,7 @@ export class CallBatches {
       isShared,
       expected,
       openedMs: nowMs,
+      filled: 0,
       isSent: false,
       beats: 0,
     };
@@ -139,7 +157,8 @@ export class CallBatches {
       batch.waiting.push({ call, whenSilent, resolve, reject });
     });
     if (!known) this.#open.set(key, batch);
-    if (batch.waiting.length === batchLimits.callsMax) this.#open.delete(key);
+    batch.filled += share;
+    if (batch.filled >= 1) this.#open.delete(key);
     if (!isShared) {
       void afterMicrotasks().then(flush);
       return result;

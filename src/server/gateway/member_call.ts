@@ -241,11 +241,12 @@ async function callMembers<T extends Reply>(
   const choose = () =>
     tried.length === 0 ? firstMember(cluster, destination) : cluster.another(tried);
   const sinceMs = Date.now();
-  let isOverdue = false;
+  // A waiter at a lock can join no batch, so each one beyond the limit would lose a round trip.
+  let mustLeave = destination.waits === true;
   let member = choose();
   while (member !== null) {
-    if (!isOverdue && calls?.isCrowded(cluster.load.responsivenessOf(member))) {
-      isOverdue = await calls.turn(cluster.load.responsivenessOf(member), sinceMs);
+    if (!mustLeave && calls?.isCrowded(cluster.load.responsivenessOf(member))) {
+      mustLeave = await calls.turn(cluster.load.responsivenessOf(member), sinceMs);
       if (endpoint === null && (cluster.load.isSilent(member) || !cluster.has(member)))
         member = choose();
       continue;
@@ -312,6 +313,7 @@ export async function watched<T extends Partial<ClusterHints>>(
   call: (heard: () => void) => Promise<T>,
 ): Promise<T> {
   const responsiveness = cluster.load.responsivenessOf(member);
+  const startMs = Date.now();
   const replied = calls?.begin(isHeadLate ? null : responsiveness);
   const sent = call(() => {
     replied?.();
@@ -323,12 +325,17 @@ export async function watched<T extends Partial<ClusterHints>>(
     probesMax: silenceLimits.gatewayProbesMax,
     probe: async () => {
       // No ticket is empty, so the member replies at once, and names its leader.
-      const probe = cluster.object(member).late('').finally(calls?.begin(null));
+      const probe = calls?.lacksProbe(responsiveness)
+        ? sent
+        : cluster.object(member).late('').finally(calls?.begin(responsiveness));
       // Other requests may wait for the batch of this one, although a second member has served it.
       background?.waitUntil(Promise.allSettled([probe, sent]));
-      return (await probe).leader !== null;
+      return Boolean((await probe).leader);
     },
-    isQueued: () => calls?.isFull === true,
+    isQueued: () =>
+      calls !== undefined &&
+      (calls.isFull ||
+        (calls.lacksProbe(responsiveness) && Date.now() - startMs < silenceLimits.unprobedMs)),
     silent: () => {
       calls?.wakeAll();
       return whenSilent?.() ?? true;

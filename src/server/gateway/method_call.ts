@@ -24,7 +24,7 @@ import {
 } from '../../shared/api/second_attempt.ts';
 import { limits } from '../../shared/config.ts';
 import { within } from '../../shared/lib/timers.ts';
-import { isBatched, type Repeat, type Send } from './call_batches.ts';
+import { callAfter, type Repeat, type Send, shareOfBatch } from './call_batches.ts';
 import type { Cluster } from './cluster_members.ts';
 import { ANYWHERE, callWithFailover, failureOf, hedged, type RoutingHints } from './member_call.ts';
 import { readNear } from './replicas/read_near.ts';
@@ -164,13 +164,15 @@ async function deliver(
     const destination = own === whenSilent ? to : { ...to, whenSilent: own };
     return callWithFailover(cluster, destination, ask, discardContent);
   };
-  const alone = ([path, body, context]: BatchedCall) =>
+  const direct = ([path, body, context]: BatchedCall) =>
     send(
       (member, elapsedMs) => member.call(path, body, contextAfter(context, elapsedMs)),
       whenSilent,
     );
-  if (to.release && !to.read) return deliverLarge(cluster, to, call, alone);
-  if (!isBatched(call, to.traits, to.calls?.isBusy)) return alone(call);
+  const alone: typeof direct =
+    to.release && !to.read ? (large) => deliverLarge(cluster, to, large, direct) : direct;
+  const share = shareOfBatch(call, to.traits, to.calls?.isBusy);
+  if (share === null) return alone(call);
   const way = [
     to.read,
     to.isHarmless,
@@ -180,7 +182,12 @@ async function deliver(
   ].join();
   const startMs = Date.now();
   const isKeptAlive = to.isKeptAlive === true;
-  const result = await cluster.batches.call(way, isKeptAlive, call, send, repeat, whenSilent);
+  const { batches, load, preferred } = cluster;
+  const member = load.responsivenessOf(preferred);
+  // Calls that wait for a connection share the next free one.
+  if (to.endpoint === null && to.calls?.isCrowded(member)) await to.calls.turn(member, null);
+  const own = callAfter(call, Date.now() - startMs);
+  const result = await batches.call(way, isKeptAlive, own, send, repeat, whenSilent, share);
   if (result && 'body' in result) return result;
   const again = () => {
     const [path, body, context] = call;
@@ -208,13 +215,12 @@ async function deliverLarge(
 ): Promise<CallReply> {
   const reply = await send([path, body, { ...context, mayDefer: true }]);
   const late = reply.results?.[0];
-  if (!late || !('ticket' in late)) return reply;
-  to.release?.();
-  return lateReply(cluster, to, late);
+  return late && 'ticket' in late ? lateReply(cluster, to, late) : reply;
 }
 
 /** The write has begun, so no failure may say that it had no effect. */
 async function lateReply(cluster: Cluster, to: RoutingHints, late: LateCall): Promise<CallReply> {
+  to.release?.();
   const reply = await lateResult(cluster, to, late);
   if (reply === null) throw EtcdError.of('timeoutDueToConnectionLost');
   return reply;

@@ -3,21 +3,22 @@ import { silenceLimits } from '../../shared/config/calls/silence.ts';
 import { within } from '../../shared/lib/timers.ts';
 
 interface OpenCall {
-  /** Null for a probe, and for a stream whose head may be late. */
+  /** Null for a stream whose head may be late. */
   readonly member: Responsiveness | null;
   readonly sinceMs: number;
 }
 
 interface WaitingCall {
   readonly member: Responsiveness;
-  readonly sinceMs: number;
+  /** Null for a call that will join a batch, and so needs no connection of its own. */
+  readonly sinceMs: number | null;
   wake(isOverdue: boolean): void;
 }
 
 /**
  * The calls of one Worker request that have no reply yet. The platform gives a request six
  * connections, queues further calls, and cannot cancel one. So the calls at one member must leave a
- * connection for its probe, and one for the other members.
+ * connection for the other members.
  */
 export class OpenCalls {
   readonly #open = new Set<OpenCall>();
@@ -28,9 +29,9 @@ export class OpenCalls {
     return this.#count(silenceLimits.stallMsMax) >= silenceLimits.requestConnections;
   }
 
-  /** Whether the next call may take the last connection for its member. */
+  /** Whether there is room left only for a batch of reads and one of writes. */
   get isBusy(): boolean {
-    return this.#count(silenceLimits.laterProbeMs) >= silenceLimits.memberConnections - 1;
+    return this.#count(silenceLimits.laterProbeMs) >= silenceLimits.memberConnections - 2;
   }
 
   /**
@@ -42,12 +43,17 @@ export class OpenCalls {
     return count >= silenceLimits.memberConnections && !member.isSilent;
   }
 
+  /** Whether a probe would take the connection that is left for the other members. */
+  lacksProbe(member: Responsiveness): boolean {
+    return this.#count(silenceLimits.stallMsMax, member) >= silenceLimits.memberConnections;
+  }
+
   /**
    * Waits until a call to the member has ended, or for {@link wakeAll}.
-   * @param sinceMs when the call began to wait
+   * @param sinceMs when the call began to wait; null wakes it with all others of its batch
    * @returns true if it has waited so long for a member that responds that it must leave now
    */
-  async turn(member: Responsiveness, sinceMs: number): Promise<boolean> {
+  async turn(member: Responsiveness, sinceMs: number | null): Promise<boolean> {
     const waiting: WaitingCall = { member, sinceMs, wake: () => {} };
     const woken = new Promise<boolean>((resolve) => {
       waiting.wake = resolve;
@@ -73,8 +79,10 @@ export class OpenCalls {
       let isFirst = true;
       for (const waiting of this.#waiting) {
         if (waiting.member !== member) continue;
-        const isOverdue = Date.now() - waiting.sinceMs >= silenceLimits.connectionWaitMs;
-        if (!isFirst && !isOverdue) return;
+        const { sinceMs } = waiting;
+        const isOverdue =
+          sinceMs !== null && Date.now() - sinceMs >= silenceLimits.connectionWaitMs;
+        if (!isFirst && !isOverdue && sinceMs !== null) continue;
         isFirst = false;
         this.#waiting.delete(waiting);
         waiting.wake(isOverdue);

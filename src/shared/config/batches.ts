@@ -6,6 +6,10 @@ export const batchLimits = {
   callsMax: 64,
   /** A larger request gains little from a batch. */
   bodyCharsMax: 4 * KiB,
+  /** A Worker request that is short of connections batches larger ones too, up to this sum. */
+  sumCharsMax: 2_048 * KiB,
+  /** Its writes with values in their responses, which the member has in memory together. */
+  valueCallsMax: 8,
   /** The responses of one batch. The gateway fetches further ones by tickets. */
   replyCharsMax: 1_024 * KiB,
   /** The responses that wait for that. A read beyond comes again, and waits for memory as usual. */

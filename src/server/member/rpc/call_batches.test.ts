@@ -1,7 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { LateCall } from '../../../shared/api/call.ts';
-import { ANONYMOUS, type CallReply } from '../../../shared/api/call.ts';
+import { ANONYMOUS, type CallContext, type CallReply } from '../../../shared/api/call.ts';
 import { batchLimits } from '../../../shared/config/batches.ts';
+import { limits } from '../../../shared/config.ts';
 import { seededPrng } from '../../../shared/lib/prng.ts';
 import { pause } from '../../../shared/lib/timers.ts';
 import { CallBatches } from './call_batches.ts';
@@ -20,7 +21,11 @@ describe('a batch at a member', () => {
     nowMs: () => Date.now(),
     setTimer: (...timer: [() => void, number]) => setTimeout(...timer),
   };
-  const call = async (_: string, body: string) => {
+  const call = async (_: string, body: string, { onKept }: CallContext) => {
+    if (body.startsWith('kept')) {
+      onKept?.();
+      await pause(2_500);
+    }
     if (body === 'slow') await pause(2_500);
     if (body !== 'stream') return ok(body);
     const stream = new ReadableStream({ cancel });
@@ -61,6 +66,20 @@ describe('a batch at a member', () => {
     expect(vi.getTimerCount()).toBe(0);
     await vi.advanceTimersByTimeAsync(batchLimits.ticketMs);
     expect((await batches.late(late.ticket)).results).toEqual([null]);
+  });
+
+  it('hands out the large responses of writes one by one, and then forgets them', async () => {
+    const large = 'x'.repeat(batchLimits.replyCharsMax);
+    const [first, late, small] = (await serve(PUT, large, large, 'a')) as LateCall[];
+    expect([first, small]).toEqual([ok(large), ok('a')]);
+    expect([await fetched(late), await fetched(late)]).toEqual([ok(large), null]);
+  });
+
+  it('does not wait for large writes that read leases hold up', async () => {
+    const large = 'kept'.padEnd(limits.largeBodyBytes);
+    const results = serve(PUT, large, large);
+    await vi.advanceTimersByTimeAsync(batchLimits.lateMs);
+    expect(await results).toEqual(Array(2).fill({ member: 'm2', ticket: expect.any(String) }));
   });
 
   it('waits for calls that are all slow', async () => {

@@ -8,6 +8,7 @@ import {
 } from '../../../shared/api/call.ts';
 import { isRead } from '../../../shared/api/methods.ts';
 import { batchLimits } from '../../../shared/config/batches.ts';
+import { limits } from '../../../shared/config.ts';
 import { inBackground } from '../../../shared/lib/background.ts';
 import type { MemberEnvironment } from '../environment.ts';
 
@@ -57,19 +58,22 @@ export class CallBatches {
         const all = served.map(({ path, reply }, i) => results[i] ?? this.#defer(path, reply));
         resolve(this.#replyOf(all));
       };
+      const endSoon = () => void this.#environment.setTimer(end, batchLimits.lateMs);
       const served = calls.map(([path, body, context], i) => {
-        const reply = this.#dispatcher.call(path, body, context);
+        // The gateway gets the room of a large write back while that waits for read leases.
+        const own = body.length < limits.largeBodyBytes ? context : { ...context, onKept: endSoon };
+        const reply = this.#dispatcher.call(path, body, own);
         inBackground(
           reply.then((done) => {
             // A stream belongs to the request that receives it, which may be another client's.
             if (!isOver && !(done.content?.body instanceof ReadableStream)) {
               chars += charsOf(done);
               // A read that comes again counts as within the limit on requests, so a refusal stays.
-              const mayLeave = isRead(path) && done.status === 200;
+              const mayLeave = done.status === 200 && (isRead(path) || isLarge(done));
               if (chars <= batchLimits.replyCharsMax || !mayLeave) results[i] = done;
             }
             if (--open === 0) end();
-            else if (open === calls.length - 1) this.#environment.setTimer(end, batchLimits.lateMs);
+            else if (open === calls.length - 1) endSoon();
           }),
         );
         return { path, reply };
@@ -93,7 +97,9 @@ export class CallBatches {
     this.#forgetExpired();
     const late = this.#late.get(ticket);
     if (late?.isRead) this.#forget(ticket);
-    return this.#replyOf([(await late?.reply) ?? null]);
+    const reply = (await late?.reply) ?? null;
+    if (reply && isLarge(reply)) this.#forget(ticket);
+    return this.#replyOf([reply]);
   }
 
   /** The gateway takes the hints of a batch from its outer reply. */
@@ -138,6 +144,10 @@ export class CallBatches {
     this.#keptChars += charsOf(done);
     if (this.#keptChars > batchLimits.keptCharsMax) this.#forget(ticket);
   }
+}
+
+function isLarge(reply: CallReply): boolean {
+  return charsOf(reply) > batchLimits.bodyCharsMax;
 }
 
 /** A stream has its own budget: see response_encoder.ts. */

@@ -19,11 +19,16 @@ export const silenceLimits = {
   gatewayProbesMax: 16,
   /** The platform queues a request's further calls. */
   requestConnections: 6,
-  /** A stalled member keeps these and that of its probe, which leaves one for the others. */
-  memberConnections: 4,
+  /** A stalled member keeps these, which leaves one for the others. A probe takes one of them. */
+  memberConnections: 5,
+  /**
+   * Where calls have taken them all, so long a wait counts as an unanswered probe. An election
+   * takes longer, and the verdict comes before `laterProbeMs` lets further calls leave.
+   */
+  unprobedMs: 900,
   /**
    * A call waits so long for one of these while its member responds. Many requests may share a
-   * client with the context of the first, and must not be limited to four calls at a time.
+   * client with the context of the first, and must not be limited to five calls at a time.
    */
   connectionWaitMs: 500,
   /** The platform resets an object whose storage has stalled for so long. */
