@@ -345,6 +345,33 @@ describe('a request with six connections', () => {
       expect(slow.calls.some(({ method }) => method === 'batch')).toBe(true);
     }));
 
+  it('does not overflow the queue of writes with its batches', () =>
+    run({}, async (slow) => {
+      await founded(slow);
+      const binding = slow.site.door('fetch', { waitUntil() {} });
+      slow.invocation = new Invocation(null, 1, 6);
+      const body = JSON.stringify({ key: 'YQ==', value: btoa('v'.repeat(40_000)) });
+      const put = () => binding.fetch('http://etcd/v3/kv/put', { method: 'POST', body });
+      const responses = await Promise.all(Array.from({ length: 200 }, put));
+      expect(responses.filter(({ ok }) => !ok)).toEqual([]);
+    }));
+
+  it('reads at another member while five of its writes are slow', () =>
+    run({}, async (slow) => {
+      const { leader } = await founded(slow);
+      const etcd = slow.site.client({ binding: slow.site.door('fetch', { waitUntil() {} }) });
+      await slow.gapMs(1_000, putsAndGets(etcd));
+      slow.invocation = new Invocation(null, 1, 6);
+      slow.stall(leader, STALL_MS);
+      const puts = [1, 2, 3, 4, 5].map((i) => slow.sleep(3 * i).then(() => etcd.put(`${i}`, 'v')));
+      await slow.sleep(100);
+      const startMs = Date.now();
+      await etcd.get('key').string();
+      expect(Date.now() - startMs).toBeLessThan(500);
+      await Promise.all(puts);
+      expect(Date.now() - startMs).toBeLessThan(8_000);
+    }));
+
   it('makes its calls at once beside observers of vacant elections', () =>
     run({}, async (slow) => {
       await founded(slow);

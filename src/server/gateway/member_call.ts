@@ -240,16 +240,11 @@ async function callMembers<T extends Reply>(
   if (endpoint !== null && !(await cluster.find(endpoint))) throw memberNotFound();
   const choose = () =>
     tried.length === 0 ? firstMember(cluster, destination) : cluster.another(tried);
-  const sinceMs = Date.now();
-  // A waiter at a lock can join no batch, so each one beyond the limit would lose a round trip.
-  let mustLeave = destination.waits === true;
   let member = choose();
   while (member !== null) {
-    if (!mustLeave && calls?.isCrowded(cluster.load.responsivenessOf(member))) {
-      mustLeave = await calls.turn(cluster.load.responsivenessOf(member), sinceMs);
-      if (endpoint === null && (cluster.load.isSilent(member) || !cluster.has(member)))
-        member = choose();
-      continue;
+    if (calls?.isCrowded(cluster.load.responsivenessOf(member))) {
+      member = await withConnection(cluster, destination, { member, tried, choose });
+      if (member === null) break;
     }
     tried.push(member);
     const ended = cluster.load.started(member);
@@ -286,6 +281,31 @@ async function callMembers<T extends Reply>(
   }
   if (refusal === null) throw failure();
   return refusal;
+}
+
+/** Waits while the request has too many calls at the member. @returns the member to call */
+async function withConnection(
+  cluster: Cluster,
+  destination: RoutingHints,
+  choice: { member: string; tried: readonly string[]; choose(): string | null },
+): Promise<string | null> {
+  const { endpoint, calls } = destination;
+  const sinceMs = Date.now();
+  let member: string | null = choice.member;
+  while (member !== null && calls?.isCrowded(cluster.load.responsivenessOf(member))) {
+    const other = mayPass(destination) ? cluster.another([...choice.tried, member]) : null;
+    if (other !== null) return other;
+    const isOverdue = await calls.turn(cluster.load.responsivenessOf(member), sinceMs);
+    const isGone: boolean = cluster.load.isSilent(member) || !cluster.has(member);
+    if (endpoint === null && isGone) member = choice.choose();
+    if (isOverdue) break;
+  }
+  return member;
+}
+
+/** A read takes the connection that is left to another member: the open calls may be slow. */
+export function mayPass({ read, endpoint, calls }: RoutingHints): boolean {
+  return read && endpoint === null && !calls?.isFull;
 }
 
 function noteTime(
@@ -332,10 +352,7 @@ export async function watched<T extends Partial<ClusterHints>>(
       background?.waitUntil(Promise.allSettled([probe, sent]));
       return Boolean((await probe).leader);
     },
-    isQueued: () =>
-      calls !== undefined &&
-      (calls.isFull ||
-        (calls.lacksProbe(responsiveness) && Date.now() - startMs < silenceLimits.unprobedMs)),
+    isQueued: () => calls?.delaysProbe(responsiveness, startMs) === true,
     silent: () => {
       calls?.wakeAll();
       return whenSilent?.() ?? true;

@@ -26,7 +26,14 @@ import { limits } from '../../shared/config.ts';
 import { within } from '../../shared/lib/timers.ts';
 import { callAfter, type Repeat, type Send, shareOfBatch } from './call_batches.ts';
 import type { Cluster } from './cluster_members.ts';
-import { ANYWHERE, callWithFailover, failureOf, hedged, type RoutingHints } from './member_call.ts';
+import {
+  ANYWHERE,
+  callWithFailover,
+  failureOf,
+  hedged,
+  mayPass,
+  type RoutingHints,
+} from './member_call.ts';
 import { readNear } from './replicas/read_near.ts';
 
 const STATUS_PATH = '/v3/maintenance/status';
@@ -185,7 +192,9 @@ async function deliver(
   const { batches, load, preferred } = cluster;
   const member = load.responsivenessOf(preferred);
   // Calls that wait for a connection share the next free one.
-  if (to.endpoint === null && to.calls?.isCrowded(member)) await to.calls.turn(member, null);
+  if (to.endpoint === null && to.calls?.isCrowded(member) && !mayPass(to)) {
+    await to.calls.turn(to.read ? null : member, null);
+  }
   const own = callAfter(call, Date.now() - startMs);
   const result = await batches.call(way, isKeptAlive, own, send, repeat, whenSilent, share);
   if (result && 'body' in result) return result;

@@ -9,7 +9,8 @@ interface OpenCall {
 }
 
 interface WaitingCall {
-  readonly member: Responsiveness;
+  /** Null if any member will do. */
+  readonly member: Responsiveness | null;
   /** Null for a call that will join a batch, and so needs no connection of its own. */
   readonly sinceMs: number | null;
   wake(isOverdue: boolean): void;
@@ -48,12 +49,20 @@ export class OpenCalls {
     return this.#count(silenceLimits.stallMsMax, member) >= silenceLimits.memberConnections;
   }
 
+  /** Whether it is too early to probe the member for a call, or to judge it without a probe. */
+  delaysProbe(member: Responsiveness, sinceMs: number): boolean {
+    if (!this.lacksProbe(member)) return this.isFull;
+    const { stallMsMax, requestConnections, unprobedMs } = silenceLimits;
+    const others = this.#count(stallMsMax) - this.#count(stallMsMax, member);
+    return others >= requestConnections || Date.now() - sinceMs < unprobedMs;
+  }
+
   /**
    * Waits until a call to the member has ended, or for {@link wakeAll}.
    * @param sinceMs when the call began to wait; null wakes it with all others of its batch
    * @returns true if it has waited so long for a member that responds that it must leave now
    */
-  async turn(member: Responsiveness, sinceMs: number | null): Promise<boolean> {
+  async turn(member: Responsiveness | null, sinceMs: number | null): Promise<boolean> {
     const waiting: WaitingCall = { member, sinceMs, wake: () => {} };
     const woken = new Promise<boolean>((resolve) => {
       waiting.wake = resolve;
@@ -78,7 +87,7 @@ export class OpenCalls {
       if (!this.#open.delete(call)) return;
       let isFirst = true;
       for (const waiting of this.#waiting) {
-        if (waiting.member !== member) continue;
+        if ((waiting.member ?? member) !== member) continue;
         const { sinceMs } = waiting;
         const isOverdue =
           sinceMs !== null && Date.now() - sinceMs >= silenceLimits.connectionWaitMs;

@@ -6,10 +6,13 @@ export const batchLimits = {
   callsMax: 64,
   /** A larger request gains little from a batch. */
   bodyCharsMax: 4 * KiB,
-  /** A Worker request that is short of connections batches larger ones too, up to this sum. */
-  sumCharsMax: 2_048 * KiB,
-  /** Its writes with values in their responses, which the member has in memory together. */
-  valueCallsMax: 8,
+  /**
+   * A Worker request that is short of connections batches larger ones too, until they reach this
+   * sum. Five such batches fit the writes that may wait at a tenant's member.
+   */
+  sumCharsMax: 256 * KiB,
+  /** Its writes that ask for values. Their responses cannot be read again, and share one reply. */
+  valueCallsMax: 2,
   /** The responses of one batch. The gateway fetches further ones by tickets. */
   replyCharsMax: 1_024 * KiB,
   /** The responses that wait for that. A read beyond comes again, and waits for memory as usual. */
@@ -22,8 +25,8 @@ export const batchLimits = {
   pauseMs: 50,
   /** How long finished calls wait for the others, such as a write under a read lease. */
   lateMs: 20,
-  /** How long a member keeps the reply to a late call: many round trips around the world. */
-  ticketMs: 5_000,
+  /** How long a member keeps the reply to a late call. Many may wait for a connection. */
+  ticketMs: 15_000,
   /** The request that has sent a batch shows at this interval that it still runs. */
   beatMs: 50,
   /** After so long without a beat, a call assumes that the platform has ended that request. */

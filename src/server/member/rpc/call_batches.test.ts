@@ -26,6 +26,7 @@ describe('a batch at a member', () => {
       onKept?.();
       await pause(2_500);
     }
+    if (body === 'refused') return { ...ok(''), status: 503, retry: true };
     if (body === 'slow') await pause(2_500);
     if (body !== 'stream') return ok(body);
     const stream = new ReadableStream({ cancel });
@@ -68,11 +69,20 @@ describe('a batch at a member', () => {
     expect((await batches.late(late.ticket)).results).toEqual([null]);
   });
 
-  it('hands out the large responses of writes one by one, and then forgets them', async () => {
-    const large = 'x'.repeat(batchLimits.replyCharsMax);
-    const [first, late, small] = (await serve(PUT, large, large, 'a')) as LateCall[];
-    expect([first, small]).toEqual([ok(large), ok('a')]);
-    expect([await fetched(late), await fetched(late)]).toEqual([ok(large), null]);
+  it('forgets the reply to a write that the gateway has fetched', async () => {
+    const results = serve(PUT, 'a', 'slow');
+    await vi.advanceTimersByTimeAsync(2_500);
+    const [, late] = (await results) as LateCall[];
+    expect([await fetched(late), await fetched(late)]).toEqual([ok('slow'), null]);
+  });
+
+  it('sends the gateway to another member if it has refused all calls', async () => {
+    const retries = async (...bodies: string[]) =>
+      (await batches.serve(bodies.map((body) => [PUT, body, ANONYMOUS]))).retry;
+    expect([await retries('refused', 'refused'), await retries('refused', 'a')]).toEqual([
+      true,
+      false,
+    ]);
   });
 
   it('does not wait for large writes that read leases hold up', async () => {

@@ -56,7 +56,9 @@ export class CallBatches {
         if (isOver) return;
         isOver = true;
         const all = served.map(({ path, reply }, i) => results[i] ?? this.#defer(path, reply));
-        resolve(this.#replyOf(all));
+        // The gateway tries another member only if the whole reply says so.
+        const refusals = all.filter((each): each is CallReply => 'retry' in each && each.retry);
+        resolve((refusals.length === all.length && refusals[0]) || this.#replyOf(all));
       };
       const endSoon = () => void this.#environment.setTimer(end, batchLimits.lateMs);
       const served = calls.map(([path, body, context], i) => {
@@ -69,7 +71,7 @@ export class CallBatches {
             if (!isOver && !(done.content?.body instanceof ReadableStream)) {
               chars += charsOf(done);
               // A read that comes again counts as within the limit on requests, so a refusal stays.
-              const mayLeave = done.status === 200 && (isRead(path) || isLarge(done));
+              const mayLeave = isRead(path) && done.status === 200;
               if (chars <= batchLimits.replyCharsMax || !mayLeave) results[i] = done;
             }
             if (--open === 0) end();
@@ -96,10 +98,8 @@ export class CallBatches {
   async late(ticket: string): Promise<CallReply> {
     this.#forgetExpired();
     const late = this.#late.get(ticket);
-    if (late?.isRead) this.#forget(ticket);
-    const reply = (await late?.reply) ?? null;
-    if (reply && isLarge(reply)) this.#forget(ticket);
-    return this.#replyOf([reply]);
+    this.#forget(ticket);
+    return this.#replyOf([(await late?.reply) ?? null]);
   }
 
   /** The gateway takes the hints of a batch from its outer reply. */
@@ -144,10 +144,6 @@ export class CallBatches {
     this.#keptChars += charsOf(done);
     if (this.#keptChars > batchLimits.keptCharsMax) this.#forget(ticket);
   }
-}
-
-function isLarge(reply: CallReply): boolean {
-  return charsOf(reply) > batchLimits.bodyCharsMax;
 }
 
 /** A stream has its own budget: see response_encoder.ts. */
