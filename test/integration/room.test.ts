@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { newcomerUrl } from '../../src/shared/api/placement/move_plan.ts';
 import { nameInUrl } from '../../src/shared/api/placement/peer_url.ts';
 import { defaults, limits } from '../../src/shared/config.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { intBetween, type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
 import { cases } from '../support/cases.ts';
 import { allowErrors } from '../support/error_logs.ts';
@@ -133,7 +134,13 @@ describe('a member without room for a snapshot', () => {
     await plan.fill(0.6, ofSize(20_000));
     const { leader } = await site.hurry(etcd.maintenance.status());
     const { members } = await site.hurry(etcd.call('/v3/cluster/member/list', {}));
-    const name = members.find(({ ID }) => ID !== leader)?.name ?? '';
+    const { ID, name, peerURLs } = must(
+      members.find((it) => it.ID !== leader),
+      'a follower',
+    );
+    // A change of members flushes the state. Otherwise chance decides whether each start applies
+    // the last puts again, whose rows would look like those of a snapshot.
+    await site.hurry(etcd.call('/v3/cluster/member/update', { ID, peerURLs }));
     await site.clock.advance(1_000);
     site.object(name).stop();
     await site.hurry(etcd.put('other', ''));
