@@ -199,6 +199,8 @@ it.each([
   using session = new Etcd({ endpoints: [url], transport: 'session', webSocket: openWebSocket });
   // A member cannot count the time in which its module loads, which is long on a busy machine.
   await etcd.put('first');
+  // The first scrape loads modules too, between the readings of the two meters.
+  await billsOf(url);
   const [ownAtStart, outsideAtStart] = await billsOf(url);
   // Bursts with sleep in between, and leases that end by an alarm.
   for (let burst = 0; burst < 2; burst++) {
