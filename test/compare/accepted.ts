@@ -49,6 +49,16 @@ export const ACCEPTED: readonly Accepted[] = [
       'reads the queue again after so many jobs.',
   },
   {
+    part: 'programs',
+    against: ['32497df'],
+    figures: ['rows read', 'rows written'],
+    when: ({ workload, cluster, calls, earlier, later }) =>
+      workload === 'lock' && cluster === 'named' && calls > 100 && later <= 2.2 * earlier,
+    reason:
+      "The budget of a tenant's memory holds half as many unflushed changes. So the keys and " +
+      'leases of a long queue get rows before they end.',
+  },
+  {
     part: 'scripts',
     against: ['32497df', '063c0e8'],
     figures: ['exit code', 'standard output'],
