@@ -79,7 +79,9 @@ interface Difference {
 }
 
 /** What the rows of accepted.ts may ask. */
-function factsOf({ step, meaning: { deployment, login, rivals }, is }: Difference) {
+function factsOf(difference: Difference, steps: readonly Step[]) {
+  const { step, meaning, is } = difference;
+  const { deployment, login, rivals } = meaning;
   const isCommand = step.kind === 'command';
   const here = folderOf(step.folder);
   const there = login && folderOf(login.folder);
@@ -91,7 +93,12 @@ function factsOf({ step, meaning: { deployment, login, rivals }, is }: Differenc
   };
   const isRecorded = ({ folder, isByEarlier }: LoginStep) =>
     !isByEarlier && folderOf(folder).project !== undefined && folderOf(folder).work === here.work;
-  const isOwn = there?.project !== undefined && there.project === here.project;
+  /** Beside a clone with another login, a renamed folder looks like a further clone. */
+  const isAmongClones =
+    login !== undefined &&
+    rivals.some(({ folder }) => here.work === 'blog' && folderOf(folder).work === 'blog') &&
+    steps.slice(steps.indexOf(login)).some((it) => it.kind === 'move' && it.folder === step.folder);
+  const isOwn = there?.project !== undefined && there.project === here.project && !isAmongClones;
   return {
     verb: isCommand ? step.verb : step.kind,
     way: isCommand ? step.way : 'flag',
@@ -120,7 +127,7 @@ function findingOf(
   const { step, meaning, was, is } = difference;
   const { work, project } = folderOf(step.folder);
   const place = project === undefined ? 'no project' : work === 'blog' ? 'a clone' : 'a Worker';
-  const facts = factsOf(difference);
+  const facts = factsOf(difference, steps);
   const result = (name: string, { code, changed, output, errors }: Outcome) =>
     `${name} exits with ${code}, and changes ${changed.join(', ') || 'nothing'}\n${output}${errors}`
       .trimEnd()
