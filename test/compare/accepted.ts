@@ -59,6 +59,16 @@ export const ACCEPTED: readonly Accepted[] = [
       'leases of a long queue get rows before they end.',
   },
   {
+    part: 'programs',
+    against: ['32497df'],
+    figures: ['rows read'],
+    when: ({ fault, members, earlier, later }) =>
+      members === 1 && (fault === 'stall' || fault === 'deploy') && later - earlier <= 50,
+    reason:
+      'After a fault, a lone member may read up to 50 more rows, and is then awake for less time. ' +
+      'They cost as much as a twentieth of one written row.',
+  },
+  {
     part: 'scripts',
     against: ['32497df', '063c0e8'],
     figures: ['exit code', 'standard output'],
