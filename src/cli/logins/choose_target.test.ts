@@ -214,6 +214,13 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
       'reads test: prod,test',
     ],
     [`login ${WEB} store, move ${WEB} /moved/b, move ${STORE} /moved/a`, '/moved/a', 'store'],
+    [
+      'login /blog blog, move /blog /a, 0.5.0 /a test test, move /a /b',
+      '/b',
+      'reads test: blog,test',
+    ],
+    [`0.4.0 /repo store, login ${WEB} store`, '/blog', 'reads store: store'],
+    [`0.4.0 /repo store, login ${WEB} store`, STORE, 'store'],
     ['login /blog blog, rename /blog news', '/blog', 'blog'],
     ['login /blog blog, login /clone test test', '/blog', 'blog'],
     ['login /blog blog, login /clone test test', '/worktree', 'reads test: blog,test'],

@@ -85,8 +85,10 @@ function currentLogin(place: Place, { saved, current }: Logins): Choice {
   const home = place.projects.at(-1);
   if (choice.kind !== 'login' || choice.login.project !== null || !home?.hasMembers) return choice;
   const owners = saved.filter(
-    ({ project, profile }) =>
-      project?.hasMembers && hasEndpoint(choice.login.profile, profile.endpoints),
+    (it) =>
+      it.project !== null &&
+      (it.project.hasMembers || !isNeighbor(it, home)) &&
+      hasEndpoint(choice.login.profile, it.profile.endpoints),
   );
   if (choice.doubt || owners.length === 0 || ownOf(home, owners).length > 0) return choice;
   const problem = "the current profile is another project's";
@@ -161,6 +163,8 @@ function outranks(common: Login, { order, project, isGone }: Login, place: Place
 function isRival(login: Login, here: Project, own: readonly Login[]): boolean {
   const { project, profile, repository, typedIn } = login;
   if (project !== null) {
+    // Release 0.5.0 may have saved it in this project, between two of its moves.
+    if (project.worker === undefined && login.isGone) return own.every(({ isGone }) => isGone);
     const isOther = project.hasMembers !== here.hasMembers;
     return isOther && here.repository !== null && isNeighbor(login, here);
   }
