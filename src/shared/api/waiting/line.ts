@@ -3,7 +3,9 @@ import type { CallContext } from '../call.ts';
 import { EtcdError } from '../errors/error.ts';
 import type { LIMIT_ERRORS } from '../errors/limit_errors.ts';
 
-/** The part of their time that calls may wait in a queue that has refused one: see {@link Line}. */
+/** The part of their time that calls may wait in a queue: see {@link Line}. */
+export const SHARE = 2 / 3;
+/** The same in a queue that has refused one. */
 export const SHARE_AFTER_REFUSAL = 2 / 5;
 
 /** How long a caller waits, whichever door it came through. */
@@ -87,7 +89,7 @@ export class Line<T extends Waiter> {
   /** Applies the rules of time to all calls. The line has no timer, so its owner calls this. */
   review(nowMs: number): void {
     const { order, refusal } = this.#rules;
-    const share = this.#hasRefused ? SHARE_AFTER_REFUSAL : 2 / 3;
+    const share = this.#hasRefused ? SHARE_AFTER_REFUSAL : SHARE;
     const ended: [T, EtcdError][] = [];
     this.#waiters = this.#waiters.filter((waiter) => {
       const mayWait = order === 'together' || waiter.isUrgent;

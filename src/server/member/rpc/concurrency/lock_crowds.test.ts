@@ -10,20 +10,25 @@ const each = (count: number, ms: number): number[] => Array(count).fill(ms);
 async function queueAfter(length: number, handoversMs: readonly number[]) {
   const environment = new FakeEnvironment();
   const crowds = new Crowds(environment);
-  const wins: (() => void)[] = [];
+  const wins: ((victory: true | null) => void)[] = [];
   for (let i = 0; i <= length + handoversMs.length; i++) {
-    void crowds.admit(NAME, null, () => new Promise<void>((win) => wins.push(win)));
+    void crowds.admit(NAME, null, () => new Promise((win) => wins.push(win)));
   }
-  for (const [at, ms] of [0, ...handoversMs].entries()) {
+  for (const ms of [0, ...handoversMs]) {
     environment.advance(ms);
-    wins[at]?.();
+    wins.shift()?.(true);
     await settled();
   }
   const ask = (timeoutMs: number) => {
     const refusal = crowds.refusalOfLease(NAME, timeoutMs);
     return refusal ? (refusal.mayRetry ? 'later' : 'refused') : 'admitted';
   };
-  return { environment, crowds, ask };
+  /** So many waiters find their keys deleted. */
+  const lose = (count: number) => {
+    for (const win of wins.splice(0, count)) win(null);
+    return settled();
+  };
+  return { environment, crowds, ask, lose };
 }
 
 it.each([
@@ -36,12 +41,31 @@ it.each([
   ['a crowd after several', 400, [25, 30_000, 30_000, 25, 25, 10_000, 25], 60_000, true],
   ['a slow crowd after a crashed holder', 400, [30_000, 500, 500], 60_000, false],
   ['a crowd that was slow', 400, [...each(20, 1_000), ...each(40, 20)], 10_000, true],
+  ['a crowd that moves in fits', 400, [...each(30, 2), ...each(10, 400)], 10_000, false],
   ['a short queue', 100, each(10, 1_000), 10_000, true],
 ])('a contender meets %s', async (_, length, handoversMs, timeoutMs, isAdmitted) => {
   const { crowds } = await queueAfter(length, handoversMs);
   const ask = (name: string) => crowds.admit(utf8(name), timeoutMs, async () => true).catch(String);
   expect(await ask('a')).toEqual(isAdmitted || expect.stringContaining('outlasts the timeout'));
   expect(await ask('b')).toBe(true);
+});
+
+it('waiters that give up do not make a queue look fast', async () => {
+  const { ask, lose } = await queueAfter(600, each(100, 40));
+  await lose(200);
+  expect(ask(10_000)).toBe('later');
+});
+
+it.each([
+  [20, 'admitted'],
+  [40, 'refused'],
+])('in a lasting overload, 200 waiters of %i ms each leave a contender %s', async (ms, answer) => {
+  const { environment, ask, lose } = await queueAfter(600, each(100, ms));
+  expect(ask(10_000)).toBe('later');
+  await lose(400);
+  expect(ask(10_000)).toBe('admitted');
+  environment.advance(5_000);
+  expect(ask(10_000)).toBe(answer);
 });
 
 describe('a queue of 8 s that has refused a contender', () => {

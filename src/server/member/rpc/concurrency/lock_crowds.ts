@@ -1,5 +1,5 @@
 import { EtcdError } from '../../../../shared/api/errors/error.ts';
-import { SHARE_AFTER_REFUSAL } from '../../../../shared/api/waiting/line.ts';
+import { SHARE, SHARE_AFTER_REFUSAL } from '../../../../shared/api/waiting/line.ts';
 import { limits } from '../../../../shared/config.ts';
 import { mapKey } from '../../../../shared/lib/bytes.ts';
 import type { MemberEnvironment } from '../../environment.ts';
@@ -7,8 +7,12 @@ import type { MemberEnvironment } from '../../environment.ts';
 /** The pace of a queue is that of so many handovers. */
 const HANDOVERS = 128;
 
-/** A handover that takes so many times as long as the median is a pause, such as after a crash. */
+/**
+ * A handover that takes so many times as long as the median is a pause, such as after a crash. A
+ * busy member passes the lock on in fits, and its shorter gaps belong to the pace.
+ */
 const PAUSE_FACTOR = 16;
+const PAUSE_MS_MIN = 1_000;
 
 /** It begins with a refusal, and ends when the timeouts of all refused contenders have passed. */
 interface Overload {
@@ -52,15 +56,20 @@ export class Crowds {
     if (!crowd) return null;
     const overload = overloadOf(crowd, timeoutMs, nowMs);
     const isLasting = overload !== null && nowMs >= overload.lastsFromMs;
-    if (!refuses(crowd, timeoutMs, isLasting ? SHARE_AFTER_REFUSAL : 1, nowMs)) return null;
+    if (!refuses(crowd, timeoutMs, isLasting, nowMs)) return null;
     return { error: EtcdError.of('slowQueue').message, mayRetry: !isLasting };
   }
 
-  /** @throws EtcdError */
+  /**
+   * @param win returns null if the waiter has lost its place
+   * @throws EtcdError
+   */
   async admit<T>(name: Uint8Array, timeoutMs: number | null, win: () => Promise<T>): Promise<T> {
     const [key, nowMs] = [mapKey(name), this.#clock.nowMs()];
     const crowd = this.#crowds.get(key) ?? newCrowd(nowMs);
-    if (timeoutMs !== null && refuses(crowd, timeoutMs, 1, nowMs)) throw EtcdError.of('slowQueue');
+    if (timeoutMs !== null && refuses(crowd, timeoutMs, false, nowMs)) {
+      throw EtcdError.of('slowQueue');
+    }
     const isCalm = crowd.calls < limits.crowdWaitersMin && !overloadOf(crowd, 0, nowMs);
     if (isCalm) crowd.sinceMs = nowMs;
     this.#crowds.set(key, crowd);
@@ -68,6 +77,7 @@ export class Crowds {
     const isHandover = crowd.calls++ > 0;
     try {
       const victory = await win();
+      if (victory === null) return victory;
       const wonMs = this.#clock.nowMs();
       if (isHandover) crowd.handoversMs.push(wonMs - crowd.movedMs);
       if (crowd.handoversMs.length > HANDOVERS) crowd.handoversMs.shift();
@@ -89,11 +99,14 @@ function overloadOf({ overload }: Crowd, timeoutMs: number, nowMs: number): Over
   return applies ? overload : null;
 }
 
-/** Records a refusal. @param share of its timeout that the contender may wait */
-function refuses(crowd: Crowd, timeoutMs: number, share: number, nowMs: number): boolean {
-  const waitMs = share * timeoutMs;
+/** Records a refusal. @param isLasting the contender meets an overload that lasts */
+function refuses(crowd: Crowd, timeoutMs: number, isLasting: boolean, nowMs: number): boolean {
+  const isShort = crowd.calls < limits.crowdWaitersMin;
+  if (isShort && !isLasting) return false;
+  // An overload keeps even a short queue full. If that is too slow, all its waiters time out.
+  const waitMs = isLasting ? timeoutMs * (isShort ? SHARE : SHARE_AFTER_REFUSAL) : timeoutMs;
   // A burst is slow only at first.
-  if (crowd.calls < limits.crowdWaitersMin || nowMs - crowd.sinceMs <= waitMs / 8) return false;
+  if (nowMs - crowd.sinceMs <= waitMs / 8) return false;
   if (crowd.calls * paceMs(crowd.handoversMs) <= waitMs) return false;
   const begun = { timeoutMs, lastsFromMs: nowMs + timeoutMs / 2, endsMs: 0 };
   crowd.overload = overloadOf(crowd, timeoutMs, nowMs) ?? begun;
@@ -105,7 +118,6 @@ function refuses(crowd: Crowd, timeoutMs: number, share: number, nowMs: number):
 function paceMs(handoversMs: readonly number[]): number {
   if (handoversMs.length < 2) return 0;
   const medianMs = Float64Array.from(handoversMs).sort()[(handoversMs.length - 1) >> 1] as number;
-  // The clock counts whole milliseconds.
-  const usual = handoversMs.filter((ms) => ms <= PAUSE_FACTOR * (medianMs + 1));
+  const usual = handoversMs.filter((ms) => ms < Math.max(PAUSE_MS_MIN, PAUSE_FACTOR * medianMs));
   return usual.reduce((sum, ms) => sum + ms) / usual.length;
 }
