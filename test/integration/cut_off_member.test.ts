@@ -157,3 +157,28 @@ describe.each<EtcdOptions>([{}, { transport: 'fetch' }, { transport: 'session' }
     );
   },
 );
+
+it('the checks of a named cluster leave the default one asleep, and skip no permission', () =>
+  run(CLOSED, async (slow) => {
+    const headers = { authorization: `Bearer ${OPERATOR_TOKEN}` };
+    const init = { method: 'PUT', body: '{"members":3}', headers };
+    await slow.site.binding.fetch('http://etcd/clusters/room', init);
+    const [root, room] = [slow.site.client({ auth: ROOT }), { auth: ROOT, cluster: 'room' }];
+    await root.call('/v3/auth/user/add', { name: 'app', password: ROOT.password });
+    await root.call('/v3/auth/user/grant', { user: 'app', role: 'root' });
+    const members = await founded(slow, room);
+    using etcd = clientOf(slow, members, { ...room, auth: { ...ROOT, username: 'app' } });
+    const values = await valuesOf(etcd);
+    await slow.sleep(5_000);
+    slow.calls.length = 0;
+    await slow.sleep(IDLE_MS);
+    expect(slow.calls).not.toEqual([]);
+    expect(slow.calls.filter(({ object }) => !object.includes('/room/'))).toEqual([]);
+    await slow.site.client(room).put('key', 'allowed');
+    await slow.sleep(1_000);
+    await root.call('/v3/auth/user/revoke', { name: 'app', role: 'root' });
+    await slow.sleep(IDLE_MS);
+    await slow.site.client(room).put('key', 'forbidden');
+    await slow.sleep(1_000);
+    expect(values).toEqual(['allowed']);
+  }));

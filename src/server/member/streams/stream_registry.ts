@@ -86,7 +86,9 @@ export class StreamRegistry implements StreamOwner {
     onChange?: () => void,
   ): ServerStream {
     return this.#start(method, context, sink, onChange, true, (stream, route) => {
-      stream.confirmAdmission();
+      // Its client starts the member for each check of the quorum, which must not wake a second
+      // cluster. The stream's next message confirms the admission.
+      if (!mayMove(stream)) stream.confirmAdmission();
       if (!stream.over) stream.resume(route, saved);
     });
   }
@@ -138,9 +140,8 @@ export class StreamRegistry implements StreamOwner {
     this.#open.add(stream);
     if (stream.sink.sendHeartbeat) this.addHeartbeat(stream.sink as Heartbeat);
     const { quorumCheck } = this.#member;
-    const { requireLeader, mayMove } = stream.context;
-    const moves = mayMove && FOLLOWING_PATHS.includes(stream.method.path);
-    if (!(requireLeader || moves) || !quorumCheck) return;
+    const { requireLeader } = stream.context;
+    if (!(requireLeader || mayMove(stream)) || !quorumCheck) return;
     // The client of a session that may move asks for the checks itself.
     const ofSocket = requireLeader ? 'socket' : null;
     const ofRequest = requireLeader ? 'request' : 'watch';
@@ -277,4 +278,8 @@ export class StreamRegistry implements StreamOwner {
       this.dispatcher.host.active.end();
     }, limits.streamSweepMs);
   }
+}
+
+function mayMove({ context, method }: ServerStream): boolean {
+  return context.mayMove === true && FOLLOWING_PATHS.includes(method.path);
 }
