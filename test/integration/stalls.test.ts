@@ -319,11 +319,12 @@ describe('a request with six connections', () => {
         const timed = async (etcd: Etcd) => {
           await all(etcd, name, count);
           const startMs = Date.now();
-          await all(etcd, name, count);
+          // Every third round of large values waits for a flush.
+          for (let round = 0; round < 3; round++) await all(etcd, name, count);
           return Date.now() - startMs;
         };
-        // A second round of calls would nearly double the time.
-        expect(await timed(counted)).toBeLessThanOrEqual(1.4 * (await timed(uncounted)));
+        // Six loops share five connections. A second round of calls would double the time.
+        expect(await timed(counted)).toBeLessThanOrEqual(1.3 * (await timed(uncounted)));
       }),
   );
 

@@ -171,11 +171,8 @@ async function deliver(
     const destination = own === whenSilent ? to : { ...to, whenSilent: own };
     return callWithFailover(cluster, destination, ask, discardContent);
   };
-  const direct = ([path, body, context]: BatchedCall) =>
-    send(
-      (member, elapsedMs) => member.call(path, body, contextAfter(context, elapsedMs)),
-      whenSilent,
-    );
+  const direct = (own: BatchedCall) =>
+    send((member, elapsedMs) => member.call(...callAfter(own, elapsedMs)), whenSilent);
   const alone: typeof direct =
     to.release && !to.read ? (large) => deliverLarge(cluster, to, large, direct) : direct;
   const share = shareOfBatch(call, to.traits, to.calls?.isBusy);
