@@ -167,10 +167,14 @@ async function askWaiting(
 
 async function afterHeartbeats({ body }: Response, heard: () => void): Promise<CallReply> {
   const decoder = new TextDecoder();
+  const reader = body?.getReader();
+  // A loop over the chunks would keep the last one, and so 4 KiB for each waiter.
+  const next = () =>
+    reader?.read().then(({ value }) => value && decoder.decode(value, { stream: true }));
   let text = '';
-  for await (const chunk of body ?? []) {
+  for (let part = await next(); part !== undefined; part = await next()) {
     heard();
-    text = (text + decoder.decode(chunk, { stream: true })).trimStart();
+    text = (text + part).trimStart();
   }
   return JSON.parse(text) as CallReply;
 }

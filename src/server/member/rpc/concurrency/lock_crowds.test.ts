@@ -89,6 +89,16 @@ describe('a queue of 8 s that has refused a contender', () => {
     expect(ask(10_000)).toBe('admitted');
   });
 
+  it.each([
+    [300, 'later'],
+    [400, 'refused'],
+  ])('has put off %i, so after a quarter of the timeout it says: %s', async (count, answer) => {
+    const { environment, ask } = await refusing(7_000);
+    for (let i = 0; i < count; i++) expect(ask(7_000)).toBe('later');
+    environment.advance(1_750);
+    expect(ask(7_000)).toBe(answer);
+  });
+
   it('does not judge a patient contender by impatient ones', async () => {
     const { environment, ask } = await refusing(1_000);
     environment.advance(600);

@@ -18,8 +18,8 @@ const PAUSE_MS_MIN = 1_000;
 interface Overload {
   /** Of the contender that was refused first. */
   readonly timeoutMs: number;
-  /** Until then it may be a burst. */
-  readonly lastsFromMs: number;
+  readonly sinceMs: number;
+  refusals: number;
   endsMs: number;
 }
 
@@ -55,7 +55,7 @@ export class Crowds {
     const [crowd, nowMs] = [this.#crowds.get(mapKey(name)), this.#clock.nowMs()];
     if (!crowd) return null;
     const overload = overloadOf(crowd, timeoutMs, nowMs);
-    const isLasting = overload !== null && nowMs >= overload.lastsFromMs;
+    const isLasting = overload !== null && lasts(overload, crowd, nowMs);
     if (!refuses(crowd, timeoutMs, isLasting, nowMs)) return null;
     return { error: EtcdError.of('slowQueue').message, mayRetry: !isLasting };
   }
@@ -99,6 +99,15 @@ function overloadOf({ overload }: Crowd, timeoutMs: number, nowMs: number): Over
   return applies ? overload : null;
 }
 
+/**
+ * Contenders that ask again take the time for handovers. So they may not for long, if the queue
+ * could not serve as many within a timeout.
+ */
+function lasts({ timeoutMs, sinceMs, refusals }: Overload, crowd: Crowd, nowMs: number): boolean {
+  if (nowMs - sinceMs >= timeoutMs / 2) return true;
+  return nowMs - sinceMs >= timeoutMs / 4 && refusals * paceMs(crowd.handoversMs) > timeoutMs;
+}
+
 /** Records a refusal. @param isLasting the contender meets an overload that lasts */
 function refuses(crowd: Crowd, timeoutMs: number, isLasting: boolean, nowMs: number): boolean {
   const isShort = crowd.calls < limits.crowdWaitersMin;
@@ -108,8 +117,9 @@ function refuses(crowd: Crowd, timeoutMs: number, isLasting: boolean, nowMs: num
   // A burst is slow only at first.
   if (nowMs - crowd.sinceMs <= waitMs / 8) return false;
   if (crowd.calls * paceMs(crowd.handoversMs) <= waitMs) return false;
-  const begun = { timeoutMs, lastsFromMs: nowMs + timeoutMs / 2, endsMs: 0 };
+  const begun = { timeoutMs, sinceMs: nowMs, refusals: 0, endsMs: 0 };
   crowd.overload = overloadOf(crowd, timeoutMs, nowMs) ?? begun;
+  crowd.overload.refusals++;
   crowd.overload.endsMs = Math.max(crowd.overload.endsMs, nowMs + timeoutMs);
   return true;
 }
