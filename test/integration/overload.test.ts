@@ -207,6 +207,25 @@ it('an overloaded lock keeps its queue short, and serves each contender that it 
   );
 });
 
+it('a crowd checks its queue a few at a time, and soon learns of data that blocks it', async () => {
+  const variables = { ETCD_ROOT_PASSWORD: 'secret' };
+  await SlowSite.run(await releaseOf(), { members: 1, variables }, async (slow) => {
+    const paths: string[] = [];
+    const client = recording(slow.site, paths);
+    const etcd = client();
+    await etcd.lock('held').acquire();
+    await etcd.put('blocked/data', 'v');
+    const crowd = (name: string) =>
+      Promise.all(
+        times(100, () => client().lock(name).acquire({ timeoutMs: 4_000 }).catch(String)),
+      );
+    paths.length = 0;
+    await crowd('held');
+    expect(paths.filter((path) => path === '/v3/kv/range').length).toBeLessThanOrEqual(80);
+    for (const error of await crowd('blocked')) expect(error).toContain('blocked/data');
+  });
+});
+
 it('a lock forgets the pace of an earlier overload, although its queue was never empty', async () => {
   await using site = await open({ crowdWaitersMin: 12 });
   site.clock.lateMsMax = 0;

@@ -42,25 +42,25 @@ export class QuorumCheck implements Part {
   get isConfirmedAsleep(): boolean {
     if (!this.#node.isQuiescent) return false;
     const isRecent = this.#environment.nowMs() < this.#confirmedMs + limits.quorumTrustMs;
-    return isRecent || this.#isSoleVoter;
+    return isRecent || this.isSoleVoter;
   }
 
   /** A client that requires a leader has arrived. Its first check is due at once. */
   checkNow(): void {
     this.#hasNewClient = true;
-    if (!this.#isSoleVoter) this.#node.wake();
+    if (!this.isSoleVoter) this.#node.wake();
   }
 
   /** A client asks for a check that leaves the cluster asleep. Many such clients share one. */
   checkAsleep(): void {
     const isDue = this.#environment.nowMs() >= this.#readMs + limits.quorumTrustMs;
-    if (isDue && this.#node.isQuiescent && !this.#isSoleVoter) this.#read();
+    if (isDue && this.#node.isQuiescent && !this.isSoleVoter) this.#read();
   }
 
   /** Repeats the check for a client. @returns a function that ends this */
   repeatFor(waiting: Waiting): () => void {
     this.#waiting[waiting]++;
-    if (waiting !== 'socket' && this.#node.isQuiescent && !this.#isSoleVoter) this.#readLater();
+    if (waiting !== 'socket' && this.#node.isQuiescent && !this.isSoleVoter) this.#readLater();
     return () => {
       this.#waiting[waiting]--;
       if (this.#waiting.request + this.#waiting.watch === 0) this.#cancelRead();
@@ -75,7 +75,7 @@ export class QuorumCheck implements Part {
   suspend(): void {
     this.#confirmedMs = this.#environment.nowMs();
     const { request, watch, socket } = this.#waiting;
-    if (request + watch + socket === 0 || this.#isSoleVoter) return;
+    if (request + watch + socket === 0 || this.isSoleVoter) return;
     if (request + watch > 0) this.#readLater();
     if (socket === 0) return;
     const nowMs = this.#environment.wallClockMs();
@@ -123,7 +123,7 @@ export class QuorumCheck implements Part {
     return nowMs;
   }
 
-  get #isSoleVoter(): boolean {
+  get isSoleVoter(): boolean {
     const { voters } = this.#node.status.raft.confState;
     return voters.length === 1 && voters[0] === this.#environment.identity.memberId;
   }
