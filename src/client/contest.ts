@@ -15,6 +15,7 @@ import { endOfPrefix, type KeySpace } from './key_space.ts';
 import { Lease } from './lease.ts';
 import { REVOKE_MS } from './lease_id.ts';
 import { HangUp, type Limits, nowMs, sleep, within } from './limits.ts';
+import { queueChecks } from './queue_checks.ts';
 import { Calls } from './transport/calls.ts';
 
 /** After this long in a queue, the client checks that the queue can move. */
@@ -22,11 +23,6 @@ const SUSPICIOUS_MS = 1_000;
 /** It reads only the head of the queue, so a contender further back checks again. */
 const HEAD_KEYS = 8;
 const RECHECK_MS = 60_000;
-/** The checks of one queue in a second. Those of a crowd would take the time for its handovers. */
-const CHECKS_MAX = 20;
-
-/** The checks that all clients of this isolate have begun in one second, by the queue's name. */
-const checks = { second: 0, counts: new Map<string, number>() };
 
 /** Joins the queue of a lock or an election, and returns when it has won. */
 export type Enter<T> = (lease: Lease, limits: Limits) => Promise<T>;
@@ -102,34 +98,24 @@ export function unlessBlocked<T>(
   limits: Limits,
   waiting: Promise<T>,
 ): Promise<T> {
-  const queue = textOf(name);
+  const queue = `${calls.clusterId} ${textOf(name)}`;
   const request = { ...queueOf(name), keysOnly: true, withDeadlines: true, limit: HEAD_KEYS };
   return new Promise((resolve, reject) => {
     const over = new HangUp(Infinity);
     const check = async (ms: number): Promise<void> => {
       await sleep(ms, over.signal);
-      while (!mayCheck(queue)) await sleep(SUSPICIOUS_MS * (0.5 + Math.random()), over.signal);
+      if (!queueChecks.begin(queue)) return check(SUSPICIOUS_MS * (0.5 + Math.random()));
       // A check that fails must not end the wait.
       const { kvs } = await calls.wait('/v3/kv/range', request, limits).catch(() => ({ kvs: [] }));
       const first = kvs.find((kv) => isData(kv) || kv.lease === lease);
       if (!first) return check(RECHECK_MS);
       if (!isData(first)) return;
-      // The others must learn it too.
-      checks.counts.delete(queue);
+      queueChecks.blocked(queue);
       reject(blockedBy(first));
     };
     check(SUSPICIOUS_MS).catch(() => {});
     waiting.then(resolve, reject).finally(() => over.abort(0));
   });
-}
-
-function mayCheck(queue: string): boolean {
-  const second = Math.floor(nowMs() / 1_000);
-  if (second !== checks.second) checks.counts.clear();
-  checks.second = second;
-  const count = checks.counts.get(queue) ?? 0;
-  checks.counts.set(queue, count + 1);
-  return count < CHECKS_MAX;
 }
 
 function mayWinLater(error: unknown): boolean {

@@ -215,10 +215,8 @@ it('a crowd checks its queue a few at a time, and soon learns of data that block
     const etcd = client();
     await etcd.lock('held').acquire();
     await etcd.put('blocked/data', 'v');
-    const crowd = (name: string) =>
-      Promise.all(
-        times(100, () => client().lock(name).acquire({ timeoutMs: 4_000 }).catch(String)),
-      );
+    const contend = (name: string) => client().lock(name).acquire({ timeoutMs: 4_000 });
+    const crowd = (name: string) => Promise.all(times(100, () => contend(name).catch(String)));
     paths.length = 0;
     await crowd('held');
     expect(paths.filter((path) => path === '/v3/kv/range').length).toBeLessThanOrEqual(80);

@@ -223,10 +223,11 @@ export class StreamEndpoint {
     }
     const hungUp = new AbortController();
     const streamingResponse = new StreamingResponse(() => [[...EARLY_HEAD]], this.#nowMs());
-    // At every second sweep, so that the gateway need not probe: see `laterProbeMs`. It never probes
-    // a lone member, whose crowd of waiters would pay for these heartbeats with its handovers.
-    const isLone = dispatcher.member.quorumCheck?.isSoleVoter;
-    if (!isLone) streamingResponse.heartbeatMs = limits.streamSweepMs / 2;
+    // At every second sweep, so that the gateway need not probe: see `laterProbeMs`. It never
+    // probes a lone member, where a crowd would only pay for these heartbeats with its handovers.
+    const isCrowd = streams.beatingCount >= limits.crowdWaitersMin;
+    const isRare = isCrowd && dispatcher.member.quorumCheck?.isSoleVoter;
+    if (!isRare) streamingResponse.heartbeatMs = limits.streamSweepMs / 2;
     streamingResponse.whenGone(() => hungUp.abort());
     streamingResponse.whenOver(() => streams.forget(streamingResponse));
     streams.addHeartbeat(streamingResponse);

@@ -39,6 +39,7 @@ it.each([
   ['a crowd behind one holder', 1_000, [30_000], 10_000, true],
   ['a crowd after a crashed holder', 400, [30_000, 25], 60_000, true],
   ['a crowd after several', 400, [25, 30_000, 30_000, 25, 25, 10_000, 25], 60_000, true],
+  ['a crowd after a slow holder and a crashed one', 400, [8, 900, 8, 30_000], 60_000, true],
   ['a slow crowd after a crashed holder', 400, [30_000, 500, 500], 60_000, false],
   ['a crowd that was slow', 400, [...each(20, 1_000), ...each(40, 20)], 10_000, true],
   ['a crowd that moves in fits', 400, [...each(30, 2), ...each(10, 400)], 10_000, false],
@@ -90,13 +91,12 @@ describe('a queue of 8 s that has refused a contender', () => {
   });
 
   it.each([
-    [300, 'later'],
-    [400, 'refused'],
-  ])('has put off %i, so after a quarter of the timeout it says: %s', async (count, answer) => {
+    ['the same one', 5_250, 'later'],
+    ['a new one', 7_000, 'refused'],
+  ])('and %s after a quarter of the timeout', async (_, timeoutMs, answer) => {
     const { environment, ask } = await refusing(7_000);
-    for (let i = 0; i < count; i++) expect(ask(7_000)).toBe('later');
     environment.advance(1_750);
-    expect(ask(7_000)).toBe(answer);
+    expect([ask(timeoutMs), ask(5_000)]).toEqual(['later', answer]);
   });
 
   it('does not judge a patient contender by impatient ones', async () => {

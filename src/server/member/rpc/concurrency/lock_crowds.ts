@@ -7,19 +7,20 @@ import type { MemberEnvironment } from '../../environment.ts';
 /** The pace of a queue is that of so many handovers. */
 const HANDOVERS = 128;
 
-/**
- * A handover that takes so many times as long as the median is a pause, such as after a crash. A
- * busy member passes the lock on in fits, and its shorter gaps belong to the pace.
- */
+/** A handover that takes so many times as long as the median is a pause, such as after a crash. */
 const PAUSE_FACTOR = 16;
-const PAUSE_MS_MIN = 1_000;
+
+/**
+ * A busy member passes the lock on in fits, and its shorter gaps belong to the pace. They count
+ * only among so many handovers, or one slow holder would set it.
+ */
+const GAP = { msMax: 1_000, handoversMin: 32 } as const;
 
 /** It begins with a refusal, and ends when the timeouts of all refused contenders have passed. */
 interface Overload {
   /** Of the contender that was refused first. */
   readonly timeoutMs: number;
   readonly sinceMs: number;
-  refusals: number;
   endsMs: number;
 }
 
@@ -55,7 +56,7 @@ export class Crowds {
     const [crowd, nowMs] = [this.#crowds.get(mapKey(name)), this.#clock.nowMs()];
     if (!crowd) return null;
     const overload = overloadOf(crowd, timeoutMs, nowMs);
-    const isLasting = overload !== null && lasts(overload, crowd, nowMs);
+    const isLasting = overload !== null && lasts(overload, nowMs);
     if (!refuses(crowd, timeoutMs, isLasting, nowMs)) return null;
     return { error: EtcdError.of('slowQueue').message, mayRetry: !isLasting };
   }
@@ -100,12 +101,12 @@ function overloadOf({ overload }: Crowd, timeoutMs: number, nowMs: number): Over
 }
 
 /**
- * Contenders that ask again take the time for handovers. So they may not for long, if the queue
- * could not serve as many within a timeout.
+ * Contenders that ask again take the time for handovers, so they may not for long while new ones
+ * keep coming. Only a new one moves the end of the overload: the others keep their deadlines.
  */
-function lasts({ timeoutMs, sinceMs, refusals }: Overload, crowd: Crowd, nowMs: number): boolean {
-  if (nowMs - sinceMs >= timeoutMs / 2) return true;
-  return nowMs - sinceMs >= timeoutMs / 4 && refusals * paceMs(crowd.handoversMs) > timeoutMs;
+function lasts({ timeoutMs, sinceMs, endsMs }: Overload, nowMs: number): boolean {
+  const arrivedMs = Math.min(nowMs, endsMs - timeoutMs);
+  return nowMs - sinceMs >= timeoutMs / 2 || arrivedMs - sinceMs >= timeoutMs / 4;
 }
 
 /** Records a refusal. @param isLasting the contender meets an overload that lasts */
@@ -117,9 +118,8 @@ function refuses(crowd: Crowd, timeoutMs: number, isLasting: boolean, nowMs: num
   // A burst is slow only at first.
   if (nowMs - crowd.sinceMs <= waitMs / 8) return false;
   if (crowd.calls * paceMs(crowd.handoversMs) <= waitMs) return false;
-  const begun = { timeoutMs, sinceMs: nowMs, refusals: 0, endsMs: 0 };
+  const begun = { timeoutMs, sinceMs: nowMs, endsMs: 0 };
   crowd.overload = overloadOf(crowd, timeoutMs, nowMs) ?? begun;
-  crowd.overload.refusals++;
   crowd.overload.endsMs = Math.max(crowd.overload.endsMs, nowMs + timeoutMs);
   return true;
 }
@@ -128,6 +128,8 @@ function refuses(crowd: Crowd, timeoutMs: number, isLasting: boolean, nowMs: num
 function paceMs(handoversMs: readonly number[]): number {
   if (handoversMs.length < 2) return 0;
   const medianMs = Float64Array.from(handoversMs).sort()[(handoversMs.length - 1) >> 1] as number;
-  const usual = handoversMs.filter((ms) => ms < Math.max(PAUSE_MS_MIN, PAUSE_FACTOR * medianMs));
+  const gapMs = handoversMs.length < GAP.handoversMin ? 0 : GAP.msMax;
+  // The clock counts whole milliseconds.
+  const usual = handoversMs.filter((ms) => ms < gapMs || ms <= PAUSE_FACTOR * (medianMs + 1));
   return usual.reduce((sum, ms) => sum + ms) / usual.length;
 }
