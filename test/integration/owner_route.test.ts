@@ -132,6 +132,8 @@ describe("the owner's route", () => {
         route.fetch(url, { ...init, headers: { ...headers, 'x-etcd-endpoint': name } }),
       );
     }
+    // An instance ends a moment after its response, and still votes until then.
+    await app.clock.advance(1_000);
     expect((await app.run('put a lost')).code).not.toBe(0);
     await app.output(`restore --in-place --snapshot ${file}`);
     expect(await app.hurry(app.own().get('a').string())).toBe('kept');
