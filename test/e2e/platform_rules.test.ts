@@ -213,7 +213,9 @@ it.each([
   own.activeSeconds -= ownAtStart.activeSeconds;
   outside.activeSeconds -= outsideAtStart.activeSeconds;
   for (const [kind, counted] of Object.entries(outside)) {
-    expect.soft(Math.abs(own[kind as keyof Bill] / counted - 1), kind).toBeLessThan(0.1);
+    const metered = own[kind as keyof Bill];
+    const figures = `${kind}: ${metered}, and ${counted} from outside`;
+    expect.soft(Math.abs(metered / counted - 1), figures).toBeLessThan(0.1);
   }
   expect.assertions(4);
 });

@@ -105,7 +105,7 @@ export function relayOf(socket: WebSocket): WebSocket {
 /** How many pieces of a body may be on their way, so that a slow reader slows the sender down. */
 const piecesMax = 16;
 
-/** Delays each piece of a body. */
+/** Delays each piece of a body. @param ended may be called twice */
 export function delayBody(
   body: ReadableStream<Uint8Array>,
   delay: () => Delay,
@@ -122,6 +122,8 @@ export function delayBody(
       const delivered = lane.send(() => writer.write(value).catch(() => {}));
       if (count % piecesMax === 0) await delivered;
     }
+    // A caller that has timed out never reads the rest.
+    ended();
     lane.send(() => writer.close().catch(() => {}));
   };
   pump().catch((error) => writer.abort(error));
