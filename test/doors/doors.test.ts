@@ -50,7 +50,8 @@ for (const [rules, concurrent] of [
   [LIMIT_RULES, false],
 ] as const) {
   describe(concurrent ? 'the caller' : 'the limits', { concurrent }, () => {
-    it.for(rowsOf(rules))('$name', async ({ arrange }) => {
+    // The row of the memory budget moves gigabytes, for 90 s beside the other suites.
+    it.for(rowsOf(rules))('$name', { timeout: 360_000 }, async ({ arrange }) => {
       const faults = await Promise.all(
         sites.map(async (site) => check(site, await arrange(site), !concurrent)),
       );
