@@ -323,8 +323,8 @@ describe('a request with six connections', () => {
           for (let round = 0; round < 3; round++) await all(etcd, name, count);
           return Date.now() - startMs;
         };
-        // Six loops share five connections. A second round of calls would double the time.
-        expect(await timed(counted)).toBeLessThanOrEqual(1.3 * (await timed(uncounted)));
+        // A second round of calls would double the time.
+        expect(await timed(counted)).toBeLessThanOrEqual(1.2 * (await timed(uncounted)));
       }),
   );
 

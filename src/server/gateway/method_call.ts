@@ -189,8 +189,9 @@ async function deliver(
   const { batches, load, preferred } = cluster;
   const member = load.responsivenessOf(preferred);
   // Calls that wait for a connection share the next free one.
-  if (to.endpoint === null && to.calls?.isCrowded(member) && !mayPass(to)) {
-    await to.calls.turn(to.read ? null : member, null);
+  if (to.endpoint === null && !mayPass(to)) {
+    if (to.calls?.isCrowded(member)) await to.calls.turn(to.read ? null : member, null);
+    else if (to.calls?.mustShare(member)) await to.calls.gather(member);
   }
   const own = callAfter(call, Date.now() - startMs);
   const result = await batches.call(way, isKeptAlive, own, send, repeat, whenSilent, share);

@@ -24,6 +24,8 @@ interface WaitingCall {
 export class OpenCalls {
   readonly #open = new Set<OpenCall>();
   readonly #waiting = new Set<WaitingCall>();
+  /** When the request last had more calls than connections. */
+  #crowdedMs = -Infinity;
 
   /** Whether a further call would wait in the platform's queue. */
   get isFull(): boolean {
@@ -44,6 +46,24 @@ export class OpenCalls {
     return count >= silenceLimits.memberConnections && !member.isSilent;
   }
 
+  /** Whether a call would take the member's last connection, which further calls will need. */
+  mustShare(member: Responsiveness): boolean {
+    const { laterProbeMs, memberConnections } = silenceLimits;
+    if (Date.now() - this.#crowdedMs >= laterProbeMs) return false;
+    return this.#count(laterProbeMs, member) === memberConnections - 1;
+  }
+
+  /** Waits a moment for those calls. They would otherwise wait for a whole reply. */
+  async gather(member: Responsiveness): Promise<void> {
+    const others = this.#waiting.size;
+    const woken = this.#wait(member, null, silenceLimits.shareMs);
+    if (others > 0) {
+      this.#crowdedMs = Date.now();
+      this.wakeAll();
+    }
+    await woken;
+  }
+
   /** Whether a probe would take the connection that is left for the other members. */
   lacksProbe(member: Responsiveness): boolean {
     return this.#count(silenceLimits.stallMsMax, member) >= silenceLimits.memberConnections;
@@ -62,13 +82,18 @@ export class OpenCalls {
    * @param sinceMs when the call began to wait; null wakes it with all others of its batch
    * @returns true if it has waited so long for a member that responds that it must leave now
    */
-  async turn(member: Responsiveness | null, sinceMs: number | null): Promise<boolean> {
+  turn(member: Responsiveness | null, sinceMs: number | null): Promise<boolean> {
+    this.#crowdedMs = Date.now();
+    return this.#wait(member, sinceMs, silenceLimits.laterProbeMs);
+  }
+
+  async #wait(member: Responsiveness | null, sinceMs: number | null, ms: number) {
     const waiting: WaitingCall = { member, sinceMs, wake: () => {} };
     const woken = new Promise<boolean>((resolve) => {
       waiting.wake = resolve;
     });
     this.#waiting.add(waiting);
-    const result = await within(silenceLimits.laterProbeMs, woken);
+    const result = await within(ms, woken);
     this.#waiting.delete(waiting);
     return result === true;
   }

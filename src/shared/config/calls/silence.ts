@@ -31,6 +31,8 @@ export const silenceLimits = {
    * client with the context of the first, and must not be limited to five calls at a time.
    */
   connectionWaitMs: 500,
+  /** In a request that is short of them, a call waits so long for others to share the last one. */
+  shareMs: 15,
   /** The platform resets an object whose storage has stalled for so long. */
   stallMsMax: 30_000,
   /** A member that responds without a leader is avoided for a few elections. */
