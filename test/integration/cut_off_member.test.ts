@@ -143,10 +143,10 @@ describe.each<EtcdOptions>([{}, { transport: 'fetch' }, { transport: 'session' }
         const values = await valuesOf(etcd);
         const { awakeMs } = slow;
         await slow.sleep(IDLE_MS);
-        // A stream over HTTP keeps its member in memory, which writes a row for each check and each
+        // A stream over HTTP keeps its member in memory, which writes a row for each
         // minute. Otherwise only the meter saves a sample now and then. A wake writes 15 rows.
         const inMemoryMs = options.transport === 'fetch' ? IDLE_MS : 0;
-        expect(slow.rowsWritten - rowsWritten).toBeLessThan(inMemoryMs ? 15 : 5);
+        expect(slow.rowsWritten - rowsWritten).toBeLessThan(inMemoryMs ? 8 : 5);
         expect(slow.awakeMs - awakeMs).toBeLessThan(inMemoryMs + IDLE_MS / 100);
         slow.cutOff(('cluster' in own ? 'clusters/room/' : '') + follower);
         using writer = clientOf(slow, [leader, last], own);

@@ -47,12 +47,17 @@ export class Fence {
   }
 
   /** A replaced instance ends here, or when the write fails, which drops the messages after it. */
-  check(ready: Ready, nowMs: number): void {
+  check(ready: Ready, nowMs: number, requests?: { readonly readsAreChecks: boolean }): void {
     if (!this.needsCheck(ready, nowMs)) return;
     const { disk } = this.#environment;
+    // Neither a client nor a peer relies on the check of a watch, so it is not worth a row.
+    const isQuiet =
+      ready.messagesAfterAppend.length === 0 &&
+      ready.messages.every(({ type }) => type === 'quorumRead');
+    if ((isQuiet && requests?.readsAreChecks) || !this.needsWrite(nowMs))
+      disk.checkCurrentInstance();
     // SQLite commits nothing for a row that gets the bytes that it has.
-    if (this.needsWrite(nowMs)) disk.saveValue('fence', utf8(`${this.#environment.wallClockMs()}`));
-    else disk.checkCurrentInstance();
+    else disk.saveValue('fence', utf8(`${this.#environment.wallClockMs()}`));
   }
 
   /**

@@ -381,7 +381,7 @@ export class Node {
     const ready = this.#raft.step(inputs, nowMs);
 
     checkTurn(ready, this.machine.appliedIndex, this.#raft);
-    this.#fence.check(ready, nowMs);
+    this.#fence.check(ready, nowMs, this.#requests);
     const messages = knownMessages(ready.messages, this.machine);
     const writesEpoch = !this.#epoch.isWritten && needsEpoch(this.#raft, ready);
     const afterEpoch = writesEpoch ? messages.filter((each) => !mayPrecedeEpoch(each)) : null;

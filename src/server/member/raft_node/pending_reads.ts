@@ -4,6 +4,11 @@ import { limits } from '../../../shared/config.ts';
 /** Whether a confirmed read may be served now, before a long entry: see early_reads.ts. */
 export type MayPass = (readIndex: number) => boolean;
 
+/** The callback of a read that only finds out whether a quorum responds, and serves no client. */
+export function onlyChecks(): void {}
+
+const areChecks = (waiters: readonly Waiter[]) => waiters.every(({ done }) => done === onlyChecks);
+
 interface Waiter {
   readonly mayPass?: MayPass | undefined;
   readonly deadlineMs: number;
@@ -50,6 +55,12 @@ export class PendingReads {
     return this.#waiting.length;
   }
 
+  /** Whether reads are in flight, and all of them have {@link onlyChecks}. */
+  get areChecks(): boolean {
+    const requests = [...this.#inFlight.values()];
+    return requests.length > 0 && requests.every(({ waiters }) => areChecks(waiters));
+  }
+
   get deadlineMs(): number | null {
     return this.#count === 0 ? null : this.#nextDeadlineMs;
   }
@@ -90,14 +101,14 @@ export class PendingReads {
 
   /**
    * The core has confirmed the request: its reads must see everything up to `index`.
-   * @returns when the request was started; null if it is unknown
+   * @returns when the request was started; null if it is unknown, or a check, which proves nothing
    */
   confirmed(id: number, index: number): number | null {
     const request = this.#inFlight.get(id);
     if (request === undefined) return null;
     this.#confirmed.push({ index, waiters: request.waiters });
     this.#inFlight.delete(id);
-    return request.requestedMs;
+    return areChecks(request.waiters) ? null : request.requestedMs;
   }
 
   /** The core could not confirm the request. Its reads join the next one. */

@@ -113,6 +113,10 @@ export class PendingRequests {
     this.#confChanges.add(request, timeMs, deadlineMs, done);
   }
 
+  get readsAreChecks(): boolean {
+    return this.#reads.areChecks;
+  }
+
   read(deadlineMs: number, done: (error: EtcdError | null) => void, mayPass?: MayPass): void {
     this.#reads.add(deadlineMs, done, mayPass);
   }

@@ -3,6 +3,7 @@ import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Part } from '../part.ts';
 import type { Node } from './node.ts';
+import { onlyChecks } from './pending_reads.ts';
 
 /**
  * How a client waits. Unlike a request, a WebSocket lets the platform evict its member. A `watch`
@@ -108,7 +109,9 @@ export class QuorumCheck implements Part {
   #read(): void {
     const environment = this.#environment;
     this.#readMs = environment.nowMs();
-    this.#node.barrier(requestTimeoutMs(environment.config.electionTimeoutMs), () => {}, true);
+    // A client that requires a leader relies on the result, so that read must pass the fence.
+    const done = this.#waiting.request + this.#waiting.socket > 0 ? () => {} : onlyChecks;
+    this.#node.barrier(requestTimeoutMs(environment.config.electionTimeoutMs), done, true);
   }
 
   /** When the cluster first slept after the last revision and the last new client. */
