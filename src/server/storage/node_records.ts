@@ -56,7 +56,8 @@ export class NodeRecords {
   }
 
   saveLeader(known: KnownLeader): void {
-    const lasting = this.#knownLeader()?.sleep;
+    // A sleep that does not last replaces the row, whatever it has.
+    const lasting = known.sleep && !known.sleep.isLasting ? null : this.#knownLeader()?.sleep;
     const { sleep = lasting } = known;
     const isImplied = lasting?.isLasting && sleep?.isLasting && sleep.settings === lasting.settings;
     if (!isImplied) this.#rows.set('leader', JSON.stringify(known));
