@@ -108,6 +108,7 @@ export function unlessBlocked<T>(
       // A check that fails must not end the wait.
       const { kvs } = await calls.wait('/v3/kv/range', request, limits).catch(() => ({ kvs: [] }));
       const first = kvs.find((kv) => isData(kv) || kv.lease === lease);
+      if (kvs.length > 0 && !kvs.some(isData)) queueChecks.moves(queue);
       if (!first) return check(RECHECK_MS);
       if (!isData(first)) return;
       queueChecks.blocked(queue);

@@ -1,26 +1,35 @@
 import { nowMs } from './limits.ts';
 
-/** The checks of one queue in a second. Those of a crowd would take the time for its handovers. */
-const CHECKS_MAX = 20;
+/** The time between two checks of a queue that moves. A crowd's checks would delay its handovers. */
+const CHECK_PAUSE_MS = 50;
+/** A crowd checks far more often, so after this time the next contender is a new case. */
+const FORGET_MS = 2_000;
 
-/** Counts how often contenders read the head of a queue. No request waits for another one here. */
+/** The queues at whose head a check has found only contenders. No request waits for another here. */
 class QueueChecks {
-  #second = 0;
-  readonly #counts = new Map<string, number>();
+  /** The time of the last check, the oldest first. */
+  readonly #checkedMs = new Map<string, number>();
 
   /** @returns false if the contender must try later */
   begin(queue: string): boolean {
-    const second = Math.floor(nowMs() / 1_000);
-    if (second !== this.#second) this.#counts.clear();
-    this.#second = second;
-    const count = this.#counts.get(queue) ?? 0;
-    this.#counts.set(queue, count + 1);
-    return count < CHECKS_MAX;
+    const ageMs = nowMs() - (this.#checkedMs.get(queue) ?? -Infinity);
+    if (ageMs < CHECK_PAUSE_MS) return false;
+    if (ageMs < FORGET_MS) this.moves(queue);
+    return true;
+  }
+
+  moves(queue: string): void {
+    this.#checkedMs.delete(queue);
+    this.#checkedMs.set(queue, nowMs());
+    for (const [each, checkedMs] of this.#checkedMs) {
+      if (nowMs() - checkedMs < FORGET_MS) break;
+      this.#checkedMs.delete(each);
+    }
   }
 
   /** Data blocks the queue, and the other contenders must learn that too. */
   blocked(queue: string): void {
-    this.#counts.delete(queue);
+    this.#checkedMs.delete(queue);
   }
 }
 
