@@ -45,7 +45,8 @@ async function findingsOf(steps: readonly Step[], sides: Sides): Promise<Finding
       if (figure) report(figure);
       continue;
     }
-    const isKnown = meaning.deployment === deploymentOf(step);
+    const isLost = sides.earlier.name === '32497df' && isOverwritten(meaning, logins);
+    const isKnown = meaning.deployment === deploymentOf(step) && !isLost;
     if (was.code === 0 && is.code !== 0 && (isKnown || step.kind === 'login')) report('exit code');
     // From here on the runs have different logins, or the owner has selected another's by mistake.
     if (was.code !== is.code || (was.code === 0 && step.kind !== 'login' && !isKnown)) break;
@@ -54,6 +55,13 @@ async function findingsOf(steps: readonly Step[], sides: Sides): Promise<Finding
     logins.push(step);
   }
   return findings;
+}
+
+/** Release 0.4.0 keeps one profile of each name, so a switch cannot return to an older one. */
+function isOverwritten({ login, rivals }: Meaning, logins: readonly LoginStep[]): boolean {
+  if (!login?.isByEarlier) return false;
+  const later = logins.slice(logins.indexOf(login));
+  return rivals.some((it) => it.isByEarlier && it.kind === 'login' && later.includes(it));
 }
 
 /** The deployments that a command has changed, read, or marked as current. */
@@ -93,6 +101,7 @@ function factsOf(difference: Difference, steps: readonly Step[]) {
   };
   const isRecorded = ({ folder, isByEarlier }: LoginStep) =>
     !isByEarlier && folderOf(folder).project !== undefined && folderOf(folder).work === here.work;
+  const logins = steps.filter((it): it is LoginStep => it.kind === 'login');
   /** Beside a clone with another login, a renamed folder looks like a further clone. */
   const isAmongClones =
     login !== undefined &&
@@ -106,10 +115,13 @@ function factsOf(difference: Difference, steps: readonly Step[]) {
     isInDoubt: is.changed.length === 0 && /--profile \S+ --endpoints|only reads go/.test(is.errors),
     /** A login in the command's own project, by the later release, leaves no doubt. */
     hasRival: rivals.some(competes) && !(isOwn && !login?.isByEarlier),
-    isBesideDev: is.dev !== undefined && folderOf(is.dev as never).work === here.work,
+    isBesideDev:
+      is.dev !== undefined &&
+      (folderOf(is.dev as never).work === here.work || is.dev === there?.project),
     isByEarlier: !isCommand && step.isByEarlier,
-    /** The earlier release has saved the meant login, after the later one had saved another. */
-    isMixed: login?.isByEarlier === true && rivals.some(isRecorded),
+    /** The earlier release has saved or selected the meant login, and has not seen an older one. */
+    isMixed:
+      login?.isByEarlier === true && (login.kind === 'switch' ? logins : rivals).some(isRecorded),
     reached: isCommand
       ? reachedBy(step, is)
           .map((each) => (each === deployment ? 'meant' : 'other'))

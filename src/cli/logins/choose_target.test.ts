@@ -17,16 +17,16 @@ type Worker = Omit<Project, 'folder' | 'repository'>;
 const embedding = (worker: string, more = {}): Worker => ({ worker, hasMembers: true, ...more });
 const app = (worker: string): Worker => ({ worker, hasMembers: false });
 
-const REPOSITORIES = ['/repo', '/moved', '/shop', '/blog', '/twin'];
+const REPOSITORIES = ['/repo', '/moved', '/last', '/shop', '/blog', '/twin'];
 const WORKERS: Readonly<Record<string, Worker>> = {
   '/shop': embedding('shop'),
   '/shop/mailer': app('mailer'),
-  '/blog': embedding('blog', { account: 'ours', firstCommit: 'a' }),
+  '/blog': embedding('blog', { account: 'ours', firstCommit: 'a', inode: 1 }),
   '/repo/apps/store': embedding('store', { firstCommit: 'r' }),
   '/repo/apps/billing': embedding('billing'),
   '/repo/apps/web': { ...app('web'), firstCommit: 'r' },
   '/me/code/apps/wiki': embedding('wiki'),
-  '/clone': embedding('blog', { firstCommit: 'a' }),
+  '/clone': embedding('blog', { firstCommit: 'a', inode: 2 }),
   '/twin': embedding('blog', { firstCommit: 'a' }),
   '/worktree': embedding('blog'),
   '/namesake': embedding('blog', { firstCommit: 'b' }),
@@ -221,6 +221,41 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     ],
     [`0.4.0 /repo store, login ${WEB} store`, '/blog', 'reads store: store'],
     [`0.4.0 /repo store, login ${WEB} store`, STORE, 'store'],
+    ['login /blog blog, move /blog /new, login /clone test test', '/new', 'reads test: blog,test'],
+    ['0.5.0 /blog blog, move /blog /new, login /clone test test', '/new', 'reads test: blog,test'],
+    ['login /blog blog, move /blog /new, login /new test test', '/twin', 'test'],
+    [
+      'login /repo/apps/store prod, move /repo/apps/store /moved/a, login /moved test, move /moved/a /last/a',
+      '/last/a',
+      'reads test: prod,test',
+    ],
+    [
+      '0.5.0 /repo/apps/store prod, login /repo test, move /repo/apps/store /moved/a',
+      '/moved/a',
+      'reads test: prod,test',
+    ],
+    [
+      '0.5.0 /repo/apps/store prod, move /repo/apps/store /moved/a, 0.5.0 /moved test',
+      '/moved/a',
+      'reads test: prod,test',
+    ],
+    [
+      '0.5.0 /repo/apps/store prod, 0.5.0 /repo/apps/web test, move /repo/apps/store /moved/a, move /repo/apps/web /moved/b',
+      '/moved/a',
+      'refuses: prod,test',
+    ],
+    [
+      'login /repo store, switch /repo/apps/web prod, login /blog blog',
+      '/repo/apps/web',
+      'store',
+      { profile: 'prod' },
+    ],
+    [
+      'login /blog blog, move /blog /new, login /clone blog, login /clone test test',
+      '/new',
+      'reads test: blog,test',
+    ],
+    ['0.5.0 /blog blog, move /blog /a, 0.5.0 /a test, move /a /b', '/clone', 'refuses: blog,test'],
     ['login /blog blog, rename /blog news', '/blog', 'blog'],
     ['login /blog blog, login /clone test test', '/blog', 'blog'],
     ['login /blog blog, login /clone test test', '/worktree', 'reads test: blog,test'],

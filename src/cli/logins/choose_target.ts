@@ -100,7 +100,7 @@ function namedLogin(
   name: string,
   endpoints: readonly string[],
   place: Place,
-  { saved }: Logins,
+  { saved, current }: Logins,
 ): Choice {
   const named = saved.filter((login) => login.name === name);
   if (named.length === 0) return { kind: 'unknown profile' };
@@ -111,7 +111,13 @@ function namedLogin(
     const near = among(given, place, saved);
     return { kind: 'login', login: near?.kind === 'login' ? near.login : first };
   }
-  const choice = among(named, place, saved);
+  // A project that has selected this name does not mean that of another repository.
+  const [here] = place.projects;
+  const isSelected = here && ownOf(here, current).some((it) => it.name === name && !it.isGone);
+  const meant = named.filter(
+    (it) => !isSelected || !it.project || isOf(here, it) || isNeighbor(it, here),
+  );
+  const choice = among(meant, place, saved);
   if (choice !== null) return choice;
   const tellsWorker = ({ project }: Login) => `-${name}-`.includes(`-${project?.worker}-`);
   if (named.every(tellsWorker)) return agreed(named, place);
@@ -124,9 +130,12 @@ function among(candidates: readonly Login[], place: Place, saved: readonly Login
   for (const project of place.projects) {
     const own = ownOf(project, candidates);
     if (own.length === 0) continue;
-    const isLater = ({ order }: Login) => own.every((each) => each.order < order);
+    // Release 0.5.0 has recorded no order, and has taken only a login of this very folder.
+    const isSure = own.some((it) => isIn(project, it));
+    const mayBeLater = ({ order }: Login) =>
+      own.every((it) => it.order < order || (it.order === order && !isSure));
     const rivals = candidates.filter(
-      (it) => isLater(it) && isRival(it, project, ownOf(project, saved)),
+      (it) => mayBeLater(it) && isRival(it, project, ownOf(project, saved)),
     );
     return agreed([...new Set([...own, ...rivals])], place);
   }
@@ -164,18 +173,30 @@ function isRival(login: Login, here: Project, own: readonly Login[]): boolean {
   const { project, profile, repository, typedIn } = login;
   if (project !== null) {
     // Release 0.5.0 may have saved it in this project, between two of its moves.
-    if (project.worker === undefined && login.isGone) return own.every(({ isGone }) => isGone);
+    if (project.worker === undefined && login.isGone) return !own.some((it) => isIn(here, it));
     const isOther = project.hasMembers !== here.hasMembers;
     return isOther && here.repository !== null && isNeighbor(login, here);
   }
+  const moved = own.filter(({ isGone }) => isGone);
+  // Between two moves, the repository may have had any name.
+  if (isNested(here) && repository !== null && moved.length > 0) return true;
   if (repository === undefined) return own.some((each) => isSameTarget(each.profile, profile));
   if (own.every((it) => !it.isGone && it.project?.folder !== here.folder)) return true;
-  const moved = own.filter(({ isGone }) => isGone);
   if (repository !== null) return [here, ...moved].some((it) => it.repository === repository);
   // Without git, only a folder around the project is known to belong to it.
   return [here, ...moved.map((it) => it.project)].some(
     (it) => it?.repository === null && typedIn !== undefined && contains(typedIn, it.folder),
   );
+}
+
+/** Whether the login was saved in the project's present folder. */
+function isIn(here: Project, { project, isGone }: Login): boolean {
+  return project?.folder === here.folder && !isGone;
+}
+
+/** Whether its repository has other folders, in which the owner may have logged in. */
+function isNested({ repository, folder }: Project): boolean {
+  return repository !== null && repository !== folder;
 }
 
 /** Whether the login's project is in the same repository, or both are in none. */

@@ -165,9 +165,17 @@ export function withLogin(
   const scopes = new Map(before);
   const folder = project?.folder ?? null;
   // A project that has moved takes its logins along, so that none at the old path stays current.
-  const moved = loginsIn(before, projectIn)
-    .saved.toSorted((a, b) => a.order - b.order)
-    .filter((login) => project && login.isGone && isOf(project, login))
+  // A clone must leave them to the folder that has moved. Release 0.5.0 has recorded no inode.
+  const { saved, current } = loginsIn(before, projectIn);
+  const isLeft = ({ project: old }: Login) =>
+    old?.inode !== undefined
+      ? old.inode !== project?.inode
+      : current.some(
+          (it) => it.project?.folder === old?.folder && !isSameTarget(it.profile, profile),
+        );
+  const moved = saved
+    .toSorted((a, b) => a.order - b.order)
+    .filter((login) => project && login.isGone && isOf(project, login) && !isLeft(login))
     .flatMap((login) => login.project?.folder ?? [])
     .filter((each) => projectIn(each) === null);
   const parts = [...moved, folder].flatMap((each) => scopes.get(each) ?? []);

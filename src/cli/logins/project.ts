@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import {
   CONFIGURATIONS,
@@ -20,6 +20,8 @@ export interface Project {
   readonly account?: string | undefined;
   /** Tells apart two repositories that give their Workers the same name. */
   readonly firstCommit?: string | undefined;
+  /** Tells a folder that was moved from a clone. */
+  readonly inode?: number | undefined;
 }
 
 interface Section {
@@ -42,6 +44,7 @@ export function projectAt(folder: string): Project | null {
   return {
     folder,
     repository,
+    inode: statSync(folder).ino,
     ...workerIn(path),
     // Few commands need it, and git takes a while in a long history.
     get firstCommit() {
