@@ -6,11 +6,16 @@ export interface Accepted {
   /** The earlier releases, by the first seven digits of their commits. */
   readonly against: readonly string[];
   readonly figures: readonly string[];
-  /** The facts of a program are its scenario, and the figure as `earlier` and `later`. */
+  /**
+   * The facts of a program are its scenario, the figure as `earlier` and `later`, and the rows that
+   * the earlier release has `written`.
+   */
   // biome-ignore lint/suspicious/noExplicitAny: each part has facts of its own
   when(facts: Readonly<Record<string, any>>): boolean;
   readonly reason: string;
 }
+
+const HOLDS_LEASES = ['lock', 'guarded-write', 'try-lock', 'election', 'register', 'presence'];
 
 export const ACCEPTED: readonly Accepted[] = [
   {
@@ -62,11 +67,22 @@ export const ACCEPTED: readonly Accepted[] = [
     part: 'programs',
     against: ['32497df'],
     figures: ['rows read'],
-    when: ({ fault, members, earlier, later }) =>
-      members === 1 && (fault === 'stall' || fault === 'deploy') && later - earlier <= 50,
+    when: ({ workload, fault, members, earlier, later, written }) =>
+      (members === 1 && (fault === 'stall' || fault === 'deploy') && later - earlier <= 50) ||
+      (HOLDS_LEASES.includes(workload) && later - earlier <= 5 * written),
     reason:
-      'After a fault, a lone member may read up to 50 more rows, and is then awake for less time. ' +
-      'They cost as much as a twentieth of one written row.',
+      'A member sleeps or flushes sooner, and then reads rows of leases, or up to 50 rows after a ' +
+      "fault. They cost at most a twentieth of a written row, or 0.5 % of the program's.",
+  },
+  {
+    part: 'programs',
+    against: ['32497df'],
+    figures: ['rows written'],
+    when: ({ workload, calls, earlier, later }) =>
+      HOLDS_LEASES.includes(workload) && later - earlier <= Math.min(earlier, 7 * calls),
+    reason:
+      'A cluster sleeps in a pause of 0.3 s, which saves most views their awake time. It cannot ' +
+      'know that more calls follow, so the leases that live then get rows before they end.',
   },
   {
     part: 'scripts',

@@ -41,12 +41,13 @@ function findingOf(
   pairs: readonly Pair[],
 ): Finding {
   const { earlier, later } = samplesOf(pairs, figure);
+  const written = median(samplesOf(pairs, 'rows written').earlier);
   const finding: Finding = {
     subject: scenario.workload,
     figure,
     size: scenario.calls + scenario.stored / 100,
     text: report(scenario, sides, pairs),
-    facts: { ...scenario, earlier: median(earlier), later: median(later) },
+    facts: { ...scenario, earlier: median(earlier), later: median(later), written },
     async shrink(isOpen) {
       const shows = async (smaller: Scenario, seeds = SEEDS) => {
         const { worse, pairs } = await judge(
