@@ -82,6 +82,10 @@ function mayBeMeant({ folder }: RunningDev, place: Place, { project }: Login): b
 function currentLogin(place: Place, { saved, current }: Logins): Choice {
   const choice = among(current, place, saved);
   if (choice === null) return { kind: 'endpoints' };
+  if (choice.kind === 'login' && !choice.doubt && choice.login.isReplaced) {
+    const problem = 'a later login in this project may have replaced the current profile';
+    return { ...choice, doubt: { problem, choices: [choice.login] } };
+  }
   const home = place.projects.at(-1);
   if (choice.kind !== 'login' || choice.login.project !== null || !home?.hasMembers) return choice;
   const owners = saved.filter(
@@ -113,10 +117,8 @@ function namedLogin(
   }
   // A project that has selected this name does not mean that of another repository.
   const [here] = place.projects;
-  const isSelected = here && ownOf(here, current).some((it) => it.name === name && !it.isGone);
-  const meant = named.filter(
-    (it) => !isSelected || !it.project || isOf(here, it) || isNeighbor(it, here),
-  );
+  const isSelected = here && current.some((it) => it.name === name && isIn(here, it));
+  const meant = named.filter((it) => !isSelected || !it.project || isNeighbor(it, here));
   const choice = among(meant, place, saved);
   if (choice !== null) return choice;
   const tellsWorker = ({ project }: Login) => `-${name}-`.includes(`-${project?.worker}-`);
@@ -134,8 +136,15 @@ function among(candidates: readonly Login[], place: Place, saved: readonly Login
     const isSure = own.some((it) => isIn(project, it));
     const mayBeLater = ({ order }: Login) =>
       own.every((it) => it.order < order || (it.order === order && !isSure));
+    // Every release takes a cluster that is both the project's and the common one.
+    const isCommon = common.some((it) =>
+      own.some((each) => isSameTarget(each.profile, it.profile)),
+    );
     const rivals = candidates.filter(
-      (it) => mayBeLater(it) && isRival(it, project, ownOf(project, saved)),
+      (it) =>
+        mayBeLater(it) &&
+        !(isCommon && isUnplaced(it)) &&
+        isRival(it, project, ownOf(project, saved)),
     );
     return agreed([...new Set([...own, ...rivals])], place);
   }
@@ -173,13 +182,14 @@ function isRival(login: Login, here: Project, own: readonly Login[]): boolean {
   const { project, profile, repository, typedIn } = login;
   if (project !== null) {
     // Release 0.5.0 may have saved it in this project, between two of its moves.
-    if (project.worker === undefined && login.isGone) return !own.some((it) => isIn(here, it));
+    if (isUnplaced(login)) return !own.some((it) => isIn(here, it));
     const isOther = project.hasMembers !== here.hasMembers;
     return isOther && here.repository !== null && isNeighbor(login, here);
   }
   const moved = own.filter(({ isGone }) => isGone);
   // Between two moves, the repository may have had any name.
-  if (isNested(here) && repository !== null && moved.length > 0) return true;
+  const isRenamed = moved.some((it) => it.project?.repository !== here.repository);
+  if (isNested(here) && isRenamed && repository !== null) return true;
   if (repository === undefined) return own.some((each) => isSameTarget(each.profile, profile));
   if (own.every((it) => !it.isGone && it.project?.folder !== here.folder)) return true;
   if (repository !== null) return [here, ...moved].some((it) => it.repository === repository);
@@ -187,6 +197,11 @@ function isRival(login: Login, here: Project, own: readonly Login[]): boolean {
   return [here, ...moved.map((it) => it.project)].some(
     (it) => it?.repository === null && typedIn !== undefined && contains(typedIn, it.folder),
   );
+}
+
+/** Release 0.5.0 has recorded only its folder, which is gone, so it may be any project's. */
+function isUnplaced({ project, isGone }: Login): boolean {
+  return isGone && project?.worker === undefined;
 }
 
 /** Whether the login was saved in the project's present folder. */
@@ -233,8 +248,11 @@ function agreed(logins: readonly Login[], place: Place): Choice {
 /** A read goes to the latest login, if that is known. Those of other repositories come last. */
 function doubtful(choices: readonly Login[], place: Place, problem: string): Choice {
   const doubt = { problem, choices };
-  const near = choices.filter(({ project }) => !project || project.repository === place.repository);
-  const [login, next] = byOrder(near.length > 0 ? near : choices);
+  const likely = choices.every((it) => it.isGone)
+    ? choices
+    : choices.filter((it) => !isUnplaced(it));
+  const near = likely.filter(({ project }) => !project || project.repository === place.repository);
+  const [login, next] = byOrder(near.length > 0 ? near : likely);
   const isKnown = login && (login.project === null || login.order !== next?.order);
   return isKnown ? { kind: 'login', login, doubt } : { kind: 'refusal', doubt };
 }

@@ -1,6 +1,7 @@
 import { chmodSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { must } from '../../shared/lib/assert.ts';
 import type { Environment } from '../../shared/lib/command.ts';
 import { Failure } from '../failure.ts';
 import { isOf, type Place } from './choose_target.ts';
@@ -8,7 +9,7 @@ import { isSameTarget, type Login, type Logins, type Profile } from './login.ts'
 import { type Project, projectAt } from './project.ts';
 
 /** When and where a name was last saved or selected. */
-type Stamp = Pick<Login, 'order' | 'repository' | 'typedIn'>;
+type Stamp = Pick<Login, 'order' | 'repository' | 'typedIn' | 'isReplaced'>;
 
 /** The logins in one project's folder, or those outside of all projects. */
 export interface Scope {
@@ -165,19 +166,20 @@ export function withLogin(
   const scopes = new Map(before);
   const folder = project?.folder ?? null;
   // A project that has moved takes its logins along, so that none at the old path stays current.
-  // A clone must leave them to the folder that has moved. Release 0.5.0 has recorded no inode.
+  // A clone leaves them to the folder that has moved, of which 0.5.0 has recorded no inode.
   const { saved, current } = loginsIn(before, projectIn);
-  const isLeft = ({ project: old }: Login) =>
-    old?.inode !== undefined
-      ? old.inode !== project?.inode
-      : current.some(
-          (it) => it.project?.folder === old?.folder && !isSameTarget(it.profile, profile),
-        );
+  const isEarlier = (login: Login) =>
+    project && login.isGone && isOf(project, login) && !projectIn(login.project?.folder ?? '');
+  const replaced = current.filter((it) => isEarlier(it) && !isSameTarget(it.profile, profile));
+  const hasMoved = ({ project: old }: Login) =>
+    old?.inode === undefined
+      ? !replaced.some((it) => it.project?.folder === old?.folder)
+      : old.inode === project?.inode;
   const moved = saved
     .toSorted((a, b) => a.order - b.order)
-    .filter((login) => project && login.isGone && isOf(project, login) && !isLeft(login))
-    .flatMap((login) => login.project?.folder ?? [])
-    .filter((each) => projectIn(each) === null);
+    .filter((login) => isEarlier(login) && hasMoved(login))
+    .flatMap((login) => login.project?.folder ?? []);
+  for (const login of replaced) if (!hasMoved(login)) markReplaced(scopes, login);
   const parts = [...moved, folder].flatMap((each) => scopes.get(each) ?? []);
   for (const each of moved) scopes.delete(each);
   const profiles: Scope['profiles'] = Object.assign({}, ...parts.map((it) => it.profiles));
@@ -187,6 +189,13 @@ export function withLogin(
   const [meaning, other] = meaningsOf(scopes.set(folder, scope), folder, name);
   if (meaning === profile && other === undefined) return scopes;
   return scopes.set(folder, { ...scope, profiles: { ...profiles, [name]: profile } });
+}
+
+function markReplaced(scopes: Map<string | null, Scope>, { project, name, order }: Login): void {
+  const folder = project?.folder ?? null;
+  const { stamps, ...scope } = must(scopes.get(folder), 'a login has a scope');
+  const stamp = { ...entryOf(stamps, name), order, isReplaced: true };
+  scopes.set(folder, { ...scope, stamps: { ...stamps, [name]: stamp } });
 }
 
 /** Deletes the login, also in the clones of its project. */
