@@ -23,6 +23,8 @@ const SUSPICIOUS_MS = 1_000;
 /** It reads only the head of the queue, so a contender further back checks again. */
 const HEAD_KEYS = 8;
 const RECHECK_MS = 60_000;
+/** By then another contender's check has usually ended. */
+const RETRY_MS = 60;
 
 /** Joins the queue of a lock or an election, and returns when it has won. */
 export type Enter<T> = (lease: Lease, limits: Limits) => Promise<T>;
@@ -102,9 +104,11 @@ export function unlessBlocked<T>(
   const request = { ...queueOf(name), keysOnly: true, withDeadlines: true, limit: HEAD_KEYS };
   return new Promise((resolve, reject) => {
     const over = new HangUp(Infinity);
-    const check = async (ms: number): Promise<void> => {
+    const check = async (ms: number, retryMs = RETRY_MS): Promise<void> => {
       await sleep(ms, over.signal);
-      if (!queueChecks.begin(queue)) return check(SUSPICIOUS_MS * (0.5 + Math.random()));
+      if (!queueChecks.begin(queue)) {
+        return check(retryMs * (0.5 + Math.random()), Math.min(2 * retryMs, SUSPICIOUS_MS));
+      }
       // A check that fails must not end the wait.
       const { kvs } = await calls.wait('/v3/kv/range', request, limits).catch(() => ({ kvs: [] }));
       const first = kvs.find((kv) => isData(kv) || kv.lease === lease);
