@@ -1,11 +1,11 @@
 import { nowMs } from './limits.ts';
 
-/** The time between two checks of a queue that moves. A crowd's checks would delay its handovers. */
+/** Between two checks of a queue that moves, because many checks would delay its handovers. */
 const CHECK_PAUSE_MS = 50;
 /** A crowd checks far more often, so after this time the next contender is a new case. */
 const FORGET_MS = 2_000;
 
-/** The queues at whose head a check has found only contenders. No request waits for another here. */
+/** The queues whose head had only contenders at a check. No request waits for another here. */
 class QueueChecks {
   /** The time of the last check, the oldest first. */
   readonly #checkedMs = new Map<string, number>();
