@@ -1,11 +1,9 @@
 import { describe, expect, it, vi } from 'vitest';
-import { Invocation } from '../../src/cli/conditions/invocation.ts';
-import type { Etcd, EtcdOptions } from '../../src/client/index.ts';
 import { must } from '../../src/shared/lib/assert.ts';
-import { OPERATOR_TOKEN, releaseOf } from '../support/testing/site.ts';
-import { type SlowOptions, SlowSite } from '../support/testing/slow_site.ts';
+import { OPERATOR_TOKEN } from '../support/testing/site.ts';
+import type { SlowSite } from '../support/testing/slow_site.ts';
+import { founded, putsAndGets, run, STALL_MS } from '../support/testing/stalls.ts';
 
-const STALL_MS = 24_000;
 /** The longest time without a reply, as Guarantees states it. */
 const GAP_MS_MAX = 3_000;
 const SESSION_GAP_MS_MAX = 5_000;
@@ -16,32 +14,10 @@ const CLOSED = {
   EDGETCD_CLUSTERS: 'on',
 };
 const ROOT = { auth: { username: 'root', password: PASSWORD } };
-const release = await releaseOf();
-
-const run = (options: SlowOptions, program: (slow: SlowSite) => Promise<void>) =>
-  SlowSite.run(release, options, program);
 
 function post({ site }: SlowSite, path: string, body: object, headers = {}): Promise<Response> {
   const init = { method: 'POST', body: JSON.stringify(body), headers };
   return site.binding.fetch(`http://etcd${path}`, init);
-}
-
-function putsAndGets(etcd: Etcd) {
-  return async (i: number): Promise<void> => {
-    if (i % 2 === 0) await etcd.put('key', `${i}`);
-    else expect(await etcd.get('key').string()).toBe(`${i - 1}`);
-  };
-}
-
-/** A client, and the members of its cluster with the leader first. */
-async function founded(slow: SlowSite, options: EtcdOptions = {}) {
-  const etcd = slow.site.client(options);
-  await etcd.put('key', 'first');
-  await slow.sleep(2_000);
-  const prefix = options.cluster ? `clusters/${options.cluster}/` : '';
-  const members = (await slow.roles(etcd)).map((name) => prefix + name);
-  await slow.gapMs(1_000, putsAndGets(etcd));
-  return { etcd, members, leader: must(members[0], 'a leader') };
 }
 
 describe.each(['fetch', 'session'] as const)('by %s', (transport) => {
@@ -270,143 +246,6 @@ it.each(['fetch', 'session'] as const)(
       await write;
     }),
 );
-
-describe('a request with six connections', () => {
-  const LARGE = 'v'.repeat(8_000);
-  const WORK: Record<string, (etcd: Etcd, i: number) => PromiseLike<unknown>> = {
-    updates: (etcd, i) => etcd.update(`count/${i}`, (kv) => (kv?.number() ?? 0) + 1),
-    'large puts': (etcd, i) => etcd.put(`large/${i}`, LARGE),
-    locks: (etcd, i) => etcd.lock(`lock/${i}`).do(() => {}),
-    'puts of 100 kB': (etcd, i) => etcd.put(`large/${i}`, 'v'.repeat(100_000)),
-    'transactions with reads': (etcd, i) =>
-      etcd
-        .txn()
-        .then(etcd.put(`key/${i}`).value('v'), etcd.get('key'))
-        .commit(),
-    'loops of puts': async (etcd, i) => {
-      for (let round = 0; round < 5; round++) {
-        await new Promise((resolve) => setTimeout(resolve, 1 + ((7 * i + 13 * round) % 23)));
-        await etcd.put(`key/${i}`, 'v');
-      }
-    },
-  };
-  const all = (etcd: Etcd, name: string, count: number) =>
-    Promise.all(Array.from({ length: count }, (_, i) => WORK[name]?.(etcd, i)));
-
-  it.each(Object.keys(WORK).flatMap((name) => [[name, 6] as const, [name, 20] as const]))(
-    'leaves a stalled leader with its %s (%i)',
-    (name, count) =>
-      run({}, async (slow) => {
-        const { leader } = await founded(slow);
-        const binding = slow.site.door('fetch', { waitUntil: () => {} });
-        const etcd = slow.site.client({ binding });
-        slow.invocation = new Invocation(null, 1, 6);
-        await all(etcd, name, count);
-        const startMs = Date.now();
-        slow.stall(leader, STALL_MS);
-        await all(etcd, name, count);
-        expect(Date.now() - startMs).toBeLessThan(8_000);
-      }),
-  );
-
-  it.each(Object.keys(WORK).flatMap((name) => [5, 6, 20].map((count) => [name, count] as const)))(
-    'pays little for that with its %s (%i)',
-    (name, count) =>
-      run({}, async (slow) => {
-        const { etcd: uncounted } = await founded(slow);
-        const counted = slow.site.client({ binding: slow.site.door('fetch', { waitUntil() {} }) });
-        slow.invocation = new Invocation(null, 1, 6);
-        const timed = async (etcd: Etcd) => {
-          await all(etcd, name, count);
-          const startMs = Date.now();
-          // Every third round of large values waits for a flush.
-          for (let round = 0; round < 3; round++) await all(etcd, name, count);
-          return Date.now() - startMs;
-        };
-        // A second round of calls would double the time.
-        expect(await timed(counted)).toBeLessThanOrEqual(1.2 * (await timed(uncounted)));
-      }),
-  );
-
-  it('gets more values from its transactions than one reply can carry', () =>
-    run({}, async (slow) => {
-      await founded(slow);
-      const etcd = slow.site.client({ binding: slow.site.door('fetch', { waitUntil() {} }) });
-      const value = 'v'.repeat(400_000);
-      await etcd.put('key', value);
-      const commit = (_: unknown, i: number) =>
-        etcd
-          .txn()
-          .then(etcd.put(`key/${i}`).value('v'), etcd.get('key'))
-          .commit();
-      for (const { results } of await Promise.all(Array.from({ length: 20 }, commit))) {
-        const [, read] = results;
-        expect(read?.type === 'range' && read.kvs[0]?.string().length).toBe(value.length);
-      }
-      expect(slow.calls.some(({ method }) => method === 'batch')).toBe(true);
-    }));
-
-  it('does not overflow the queue of writes with its batches', () =>
-    run({}, async (slow) => {
-      await founded(slow);
-      const binding = slow.site.door('fetch', { waitUntil() {} });
-      slow.invocation = new Invocation(null, 1, 6);
-      const body = JSON.stringify({ key: 'YQ==', value: btoa('v'.repeat(40_000)) });
-      const put = () => binding.fetch('http://etcd/v3/kv/put', { method: 'POST', body });
-      const responses = await Promise.all(Array.from({ length: 200 }, put));
-      expect(responses.filter(({ ok }) => !ok)).toEqual([]);
-    }));
-
-  it('reads at another member while five of its writes are slow', () =>
-    run({}, async (slow) => {
-      const { leader } = await founded(slow);
-      const etcd = slow.site.client({ binding: slow.site.door('fetch', { waitUntil() {} }) });
-      await slow.gapMs(1_000, putsAndGets(etcd));
-      slow.invocation = new Invocation(null, 1, 6);
-      slow.stall(leader, STALL_MS);
-      const puts = [1, 2, 3, 4, 5].map((i) => slow.sleep(3 * i).then(() => etcd.put(`${i}`, 'v')));
-      await slow.sleep(100);
-      const startMs = Date.now();
-      await etcd.get('key').string();
-      expect(Date.now() - startMs).toBeLessThan(500);
-      await Promise.all(puts);
-      expect(Date.now() - startMs).toBeLessThan(8_000);
-    }));
-
-  it('makes its calls at once beside observers of vacant elections', () =>
-    run({}, async (slow) => {
-      await founded(slow);
-      const etcd = slow.site.client({ binding: slow.site.door('fetch', { waitUntil: () => {} }) });
-      slow.invocation = new Invocation(null, 1, 6);
-      for (const name of 'abcde') void etcd.election(name).observe().next().catch(String);
-      await slow.sleep(50);
-      const startMs = Date.now();
-      await etcd.put('key', 'last');
-      expect(Date.now() - startMs).toBeLessThan(500);
-    }));
-
-  it('does not limit the load of requests that share its client', () =>
-    run({}, async (slow) => {
-      await founded(slow);
-      const etcd = slow.site.client({ binding: slow.site.door('fetch', { waitUntil: () => {} }) });
-      const startMs = Date.now();
-      await all(etcd, 'large puts', 150);
-      expect(Date.now() - startMs).toBeLessThan(1_000);
-    }));
-
-  it('fails no other request, even if the gateway cannot tell which calls are its own', () =>
-    run({}, async (slow) => {
-      const { etcd, leader } = await founded(slow);
-      slow.invocation = new Invocation(null, 1, 6);
-      await all(etcd, 'large puts', 6);
-      slow.stall(leader, STALL_MS);
-      const blocked = all(etcd, 'large puts', 6);
-      await slow.sleep(6_000);
-      slow.invocation = null;
-      expect(await slow.gapMs(3_000, putsAndGets(etcd))).toBeLessThan(1_000);
-      await blocked;
-    }));
-});
 
 it.each([100, 266, 300])('a new gateway that is %i ms away sends a put once', (gatewayMs) =>
   run({ peerMs: 85 }, async (slow) => {
