@@ -23,3 +23,12 @@ it('spaces the checks of a queue that moves, until its crowd has gone', () => {
   vi.advanceTimersByTime(3_000);
   expect(checksOf('crowded')).toBe(100);
 });
+
+it('checks again after a test has set the clock back', () => {
+  vi.useFakeTimers();
+  vi.advanceTimersByTime(60_000);
+  queueChecks.moves('earlier test');
+  vi.useRealTimers();
+  vi.useFakeTimers();
+  expect(checksOf('earlier test')).toBe(100);
+});

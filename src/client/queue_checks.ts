@@ -5,6 +5,9 @@ const CHECK_PAUSE_MS = 50;
 /** A crowd checks far more often, so after this time the next contender is a new case. */
 const FORGET_MS = 2_000;
 
+/** The fake timers of a test set the clock back, which must not stop the checks. */
+const ageOf = (atMs: number): number => Math.abs(nowMs() - atMs);
+
 /** The queues whose head had only contenders at a check. No request waits for another here. */
 class QueueChecks {
   /** The time of the last check, the oldest first. */
@@ -12,7 +15,7 @@ class QueueChecks {
 
   /** @returns false if the contender must try later */
   begin(queue: string): boolean {
-    const ageMs = nowMs() - (this.#checkedMs.get(queue) ?? -Infinity);
+    const ageMs = ageOf(this.#checkedMs.get(queue) ?? -Infinity);
     if (ageMs < CHECK_PAUSE_MS) return false;
     if (ageMs < FORGET_MS) this.moves(queue);
     return true;
@@ -22,7 +25,7 @@ class QueueChecks {
     this.#checkedMs.delete(queue);
     this.#checkedMs.set(queue, nowMs());
     for (const [each, checkedMs] of this.#checkedMs) {
-      if (nowMs() - checkedMs < FORGET_MS) break;
+      if (ageOf(checkedMs) < FORGET_MS) break;
       this.#checkedMs.delete(each);
     }
   }
