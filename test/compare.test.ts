@@ -71,6 +71,15 @@ it('accepts a difference only for its release, figure and programs', () => {
   }
 });
 
+it('accepts more rows read only while they add little to the bill', () => {
+  const facts = { ...PLAIN, workload: 'queue', earlier: 100, later: 10_000, billRatio: 1.1 };
+  const accepts = (extraShare: number) => {
+    const finding = { subject: 'queue', figure: 'rows read', size: 20, text: '' };
+    return !!acceptance('programs', '32497df', { ...finding, facts: { ...facts, extraShare } });
+  };
+  expect([0.01, 0.1].map(accepts)).toEqual([true, false]);
+});
+
 describe('the scenarios', () => {
   const scenarios = Array.from({ length: 500 }, (_, seed) => drawScenario(seed));
 

@@ -7,8 +7,8 @@ export interface Accepted {
   readonly against: readonly string[];
   readonly figures: readonly string[];
   /**
-   * The facts of a program are its scenario, the figure as `earlier` and `later`, and the rows that
-   * the earlier release has `written`.
+   * The facts of a program are its scenario, the figure as `earlier` and `later`, and at list
+   * prices the ratio of the two bills, and the share that this figure adds to the earlier one.
    */
   // biome-ignore lint/suspicious/noExplicitAny: each part has facts of its own
   when(facts: Readonly<Record<string, any>>): boolean;
@@ -32,26 +32,12 @@ export const ACCEPTED: readonly Accepted[] = [
     part: 'programs',
     against: ['32497df'],
     figures: ['requests', 'rows read', 'rows written', 'awake ms'],
-    when: ({ fault, members, startMs, earlier, later }) =>
+    when: ({ fault, members, startMs, billRatio }) =>
       (fault === 'stall' || (members === 3 && (fault === 'deploy' || startMs >= 500))) &&
-      later <= 3 * earlier,
+      billRatio <= 3,
     reason:
       'A member that stalls, or takes seconds to start and elect, gets probes, and its calls get ' +
       'second attempts. So a cluster serves during a stall, and a caller cannot tell the two apart.',
-  },
-  {
-    part: 'programs',
-    against: ['32497df'],
-    figures: ['rows read'],
-    when: ({ workload, cluster, stored, calls, earlier, later }) =>
-      workload === 'queue' &&
-      cluster === 'named' &&
-      stored > 1_000 &&
-      calls > 500 &&
-      later - earlier <= stored,
-    reason:
-      "The budget of a tenant's memory holds only the oldest 1,000 keys of a queue, so the member " +
-      'reads the queue again after so many jobs.',
   },
   {
     part: 'programs',
@@ -66,13 +52,14 @@ export const ACCEPTED: readonly Accepted[] = [
   {
     part: 'programs',
     against: ['32497df'],
-    figures: ['rows read'],
-    when: ({ workload, fault, members, earlier, later, written }) =>
+    figures: ['rows read', 'awake ms'],
+    when: ({ fault, members, earlier, later, billRatio, extraShare }) =>
       (members === 1 && (fault === 'stall' || fault === 'deploy') && later - earlier <= 50) ||
-      (HOLDS_LEASES.includes(workload) && later - earlier <= 5 * written),
+      extraShare <= 0.02 ||
+      billRatio <= 1,
     reason:
-      'A member sleeps or flushes sooner, and then reads rows of leases, or up to 50 rows after a ' +
-      "fault. They cost at most a twentieth of a written row, or 0.5 % of the program's.",
+      'A member sleeps or flushes at other times, and a tenant keeps only the oldest 1,000 keys of ' +
+      'a queue. That costs up to 50 rows after a fault or 2 % of the bill, or saves dearer rows.',
   },
   {
     part: 'programs',

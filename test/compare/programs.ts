@@ -1,3 +1,4 @@
+import { dollarsOf } from '../../bench/cold/deployment.ts';
 import { renderRows } from '../../bench/table.ts';
 import { acceptance } from './accepted.ts';
 import { FIGURES, type Figure, judge, median, type Pair, SEEDS, samplesOf } from './judge.ts';
@@ -34,6 +35,23 @@ export function runner(scenario: Scenario, { earlier, later }: Sides) {
   });
 }
 
+function costs(pairs: readonly Pair[], figure: Figure) {
+  const dollars = (sideOf: (each: Figure) => keyof Pair) => {
+    const of = (each: Figure) => median(samplesOf(pairs, each)[sideOf(each)]);
+    return dollarsOf({
+      requests: of('requests'),
+      rowsRead: of('rows read'),
+      rowsWritten: of('rows written'),
+      activeSeconds: of('awake ms') / 1_000,
+    });
+  };
+  const earlier = dollars(() => 'earlier');
+  return {
+    billRatio: dollars(() => 'later') / earlier,
+    extraShare: dollars((each) => (each === figure ? 'later' : 'earlier')) / earlier - 1,
+  };
+}
+
 function findingOf(
   scenario: Scenario,
   sides: Sides,
@@ -41,13 +59,12 @@ function findingOf(
   pairs: readonly Pair[],
 ): Finding {
   const { earlier, later } = samplesOf(pairs, figure);
-  const written = median(samplesOf(pairs, 'rows written').earlier);
   const finding: Finding = {
     subject: scenario.workload,
     figure,
     size: scenario.calls + scenario.stored / 100,
     text: report(scenario, sides, pairs),
-    facts: { ...scenario, earlier: median(earlier), later: median(later), written },
+    facts: { ...scenario, earlier: median(earlier), later: median(later), ...costs(pairs, figure) },
     async shrink(isOpen) {
       const shows = async (smaller: Scenario, seeds = SEEDS) => {
         const { worse, pairs } = await judge(
