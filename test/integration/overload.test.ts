@@ -217,6 +217,9 @@ it('a crowd checks its queue a few at a time, and soon learns of data that block
     await etcd.put('blocked/data', 'v');
     const contend = (name: string) => client().lock(name).acquire({ timeoutMs: 4_000 });
     const crowd = (name: string) => Promise.all(times(100, () => contend(name).catch(String)));
+    // Until a check has found only contenders, data may block the queue, and all of them check.
+    void contend('held').catch(String);
+    await slow.sleep(1_100);
     paths.length = 0;
     await crowd('held');
     expect(paths.filter((path) => path === '/v3/kv/range').length).toBeLessThanOrEqual(80);
