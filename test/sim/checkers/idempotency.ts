@@ -29,7 +29,8 @@ interface Done {
 export class IdempotencyChecker {
   readonly #coverage: Coverage;
   readonly #reference: StateMachine;
-  readonly #done = new Map<string, Done>();
+  /** A key has several if its first attempt has come after the time for which it is kept. */
+  readonly #done = new Map<string, readonly Done[]>();
   #latestMs = 0;
 
   constructor(plan: Plan, coverage: Coverage) {
@@ -45,7 +46,8 @@ export class IdempotencyChecker {
     while (this.#reference.appliedIndex < entry.index) result = this.#reference.apply(entry);
     const key = result?.command.idempotency;
     if (!result || !key) return null;
-    const done = this.#done.get(mapKey(key.digest));
+    const all = this.#done.get(mapKey(key.digest)) ?? [];
+    const done = all.at(-1);
     const says = (what: string) => () => `entry ${entry.index} ${what}`;
     if (result.error?.message === ERRORS.idempotencyKeyForgotten[1]) {
       holds(key.since > 0n, 'S9', says('is a first attempt, and is refused'));
@@ -57,9 +59,10 @@ export class IdempotencyChecker {
       return { type: 'error', error: 'idempotentResultLost' };
     }
     if (result.firstRevision !== null) {
-      holds(result.firstRevision === done?.revision, 'S9', says('has the result of another write'));
+      const first = all.findLast(({ revision }) => revision === result.firstRevision);
+      holds(first !== undefined, 'S9', says('has the result of another write'));
       this.#coverage.add('repeatsRecognized');
-      return done.answer;
+      return first.answer;
     }
     holds(!done || this.#isOver(done, result.command), 'S9', says('applies a write again'));
     return null;
@@ -70,7 +73,8 @@ export class IdempotencyChecker {
     if (key === undefined) return;
     this.#latestMs = Math.max(this.#latestMs, Number(timeMs));
     if (key.since > 0n) this.#coverage.add('repeatsApplied');
-    this.#done.set(mapKey(key.digest), { answer, revision, timeMs: Number(timeMs) });
+    const earlier = this.#done.get(mapKey(key.digest)) ?? [];
+    this.#done.set(mapKey(key.digest), [...earlier, { answer, revision, timeMs: Number(timeMs) }]);
   }
 
   /** The limit in docs/reference/guarantees.md: by the clocks in the log, minutes have passed. */
