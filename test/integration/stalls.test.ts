@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
+import type { Etcd } from '../../src/client/index.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { OPERATOR_TOKEN } from '../support/testing/site.ts';
 import type { SlowSite } from '../support/testing/slow_site.ts';
