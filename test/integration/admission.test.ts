@@ -1,6 +1,6 @@
 import { decodeJwt, SignJWT } from 'jose';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { Etcd } from '../../src/client/index.ts';
+import { Code, Etcd } from '../../src/client/index.ts';
 import { ClientSession } from '../../src/client/transport/client_session.ts';
 import { socketOpenerOf } from '../../src/client/transport/socket.ts';
 import { SUBJECT } from '../../src/shared/api/auth/subject.ts';
@@ -179,6 +179,28 @@ describe('the open connections to a named cluster', () => {
     await expectCutOff(site, listeners);
     await expect(session.put('other', 'again')).rejects.toThrow(/invalid auth token/);
   });
+
+  it.each([undefined, 'fetch', 'session'] as const)(
+    'do not return by logins of a user without the permission, with the transport %s',
+    async (transport) => {
+      const site = new Site(CLOSED);
+      await site.addAnn();
+      const auth = { username: 'ann', password: 'secret' };
+      const room = site.client({ cluster: 'room', auth, ...(transport && { transport }) });
+      const watch = () => room.watch().key('k').create();
+      const listeners = { watch: collect(await watch(), ({ kv }) => kv.string()) };
+      const ann = site.client({}, AS_ROOT).auth.user('ann');
+      await ann.removeRole('rooms');
+      await site.clock.advance(2 * limits.clusterAccessMs);
+      await site.write();
+      await expectCutOff(site, listeners);
+      await expect(watch()).rejects.toMatchObject({ code: Code.unauthenticated });
+      await ann.addRole('rooms');
+      const later = collect(await watch(), ({ kv }) => kv.string());
+      await site.write();
+      await vi.waitFor(() => expect(later.text).toBe('news'), WAIT);
+    },
+  );
 
   it('have no timer if they are WebSockets, and end in place of their next message', async () => {
     const site = new Site(CLOSED);

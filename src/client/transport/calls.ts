@@ -440,8 +440,9 @@ export class Calls {
 
   /** Discards an invalid token. @returns whether the client can request another one */
   #forget(token: string | null): boolean {
-    if (this.#named) this.#named.deployment().#forget(token);
-    return this.#tokens.forget(token);
+    const deployment = this.#named?.deployment();
+    if (deployment) deployment.#forget(token);
+    return this.#tokens.forget(token, deployment ? deployment.#tokens.openClusters : false);
   }
 
   /**

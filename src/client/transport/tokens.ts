@@ -3,7 +3,7 @@ import { type Limits, nowMs, Shared, within } from '../limits.ts';
 import type { AuthOptions } from '../options.ts';
 import type { SharedLogin } from './shared_login.ts';
 
-/** How many tokens of the caller's function may fail in a row before a watch gives up. */
+/** How many new tokens may fail in a row before a watch gives up, if none may ever work. */
 const REJECTIONS_MAX = 4;
 
 /** How long that function may take: a watch has no deadline of its own. */
@@ -50,8 +50,12 @@ export class Tokens {
     return this.#asking.join((signal) => this.#ask(logIn, signal), limits);
   }
 
-  /** Discards an invalid token. @returns whether the client can request another one */
-  forget(token: string | null): boolean {
+  /**
+   * Discards an invalid token.
+   * @param mayLackPermission the server also calls a token invalid if its user has no access
+   * @returns whether the client can request another one
+   */
+  forget(token: string | null, mayLackPermission: boolean): boolean {
     const isRenewed = typeof this.#auth?.token === 'function';
     if (!isRenewed && this.#auth?.username === undefined) return false;
     this.#shared?.forget(token);
@@ -59,7 +63,7 @@ export class Tokens {
       this.#token = undefined;
       this.#rejections++;
     }
-    return !isRenewed || this.#rejections <= REJECTIONS_MAX;
+    return !(isRenewed || mayLackPermission) || this.#rejections <= REJECTIONS_MAX;
   }
 
   /** Adds the remedy to the refusal of a client that has no credentials. */
