@@ -180,5 +180,5 @@ it('the checks of a named cluster leave the default one asleep, and skip no perm
     await slow.sleep(IDLE_MS);
     await slow.site.client(room).put('key', 'forbidden');
     await slow.sleep(1_000);
-    expect(values).toEqual(['allowed']);
+    expect(values).toEqual(['allowed', expect.stringContaining('needs a credential')]);
   }));
