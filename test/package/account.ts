@@ -61,7 +61,8 @@ export class Account {
     if (!this.#server.listening) await once(this.#server, 'listening');
     const { port } = this.#server.address() as AddressInfo;
     const send = `curl --silent --show-error --fail-with-body http://127.0.0.1:${port}`;
-    return `npx() {
+    return `${DOCTOR}
+    npx() {
       case "$*" in
         'edgetcd deploy') command npx "$@" --dry-run --outdir built && ${send}/deploy ;;
         'edgetcd deploy --durable-objects-code-update-mode immediate')
@@ -70,6 +71,7 @@ export class Account {
         'edgetcd wrangler r2 bucket create '*) ${send}/bucket/$6 ;;
         'edgetcd wrangler rollback') ${send}/rollback ;;
         'edgetcd wrangler '*) echo "the account does not know: $*"; return 1 ;;
+        'edgetcd doctor') doctor ;;
         *) "node_modules/.bin/$1" "\${@:2}" ;;
       esac
     }`;
@@ -151,6 +153,21 @@ export class Account {
     return readFileSync(join(this.#project, path), 'utf8');
   }
 }
+
+/**
+ * With a backup every five seconds, a deploy sometimes interrupts one. `doctor` then fails until
+ * the next attempt, so this shell function waits for that.
+ */
+const DOCTOR = `doctor() {
+  local report status
+  for _ in {1..20}; do
+    report=$(node_modules/.bin/edgetcd doctor 2>&1) && status=0 || status=$?
+    [[ $report == *'the member was reset meanwhile'* ]] || break
+    sleep 3
+  done
+  echo "$report"
+  return $status
+}`;
 
 /** A test cannot wait a day for a backup, or fill 2 GiB. Only conditions emulate a location. */
 const OF_THE_TEST = {
