@@ -92,6 +92,15 @@ export const ACCEPTED: readonly Accepted[] = [
   },
   {
     part: 'scripts',
+    against: ['063c0e8'],
+    figures: ['changed cluster'],
+    when: ({ way, usesSecondLogin }) => (way === 'flag' || way === 'variable') && usesSecondLogin,
+    reason:
+      'A logout deletes one profile, and a second one of that name and cluster stays in use. In a ' +
+      "renamed folder 0.5.0 deletes the common one, and this release deletes the project's.",
+  },
+  {
+    part: 'scripts',
     against: ['32497df'],
     figures: ['exit code'],
     when: ({ way, reached }) => way === 'empty variable' && reached === '',

@@ -108,6 +108,7 @@ function factsOf(difference: Difference, steps: readonly Step[]) {
     rivals.some(({ folder }) => here.work === 'blog' && folderOf(folder).work === 'blog') &&
     steps.slice(steps.indexOf(login)).some((it) => it.kind === 'move' && it.folder === step.folder);
   const isOwn = there?.project !== undefined && there.project === here.project && !isAmongClones;
+  const named = logins.filter((it) => deploymentOf(it) === deploymentOf(step));
   return {
     verb: isCommand ? step.verb : step.kind,
     way: isCommand ? step.way : 'flag',
@@ -118,6 +119,10 @@ function factsOf(difference: Difference, steps: readonly Step[]) {
     isBesideDev:
       is.dev !== undefined &&
       (folderOf(is.dev as never).work === here.work || is.dev === there?.project),
+    /** It has changed the cluster that it names, which had logins in several folders. */
+    usesSecondLogin:
+      isDeepStrictEqual(is.changed, [deploymentOf(step)]) &&
+      new Set(named.map(({ folder }) => folderOf(folder).project)).size > 1,
     isByEarlier: !isCommand && step.isByEarlier,
     /** The earlier release has saved or selected the meant login, and has not seen an older one. */
     isMixed:
