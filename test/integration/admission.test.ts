@@ -202,6 +202,27 @@ describe('the open connections to a named cluster', () => {
     },
   );
 
+  it('begin although changes of roles make many new JWTs stale', async () => {
+    const variables = { ETCD_AUTH_TOKEN: 'jwt,sign-method=HS256,priv-key=$K', K: KEY };
+    const site = new Site({ ...CLOSED, ...variables });
+    await site.addAnn();
+    const { auth } = site.client({}, AS_ROOT);
+    let changes = 0;
+    const fetch = async (url: string, init?: RequestInit) => {
+      const { pathname } = new URL(url);
+      const response = await site.gateway.fetch(pathname, init);
+      const isLogin = pathname === '/v3/auth/authenticate';
+      if (isLogin && changes < 6) await auth.role(`role-${changes++}`).create();
+      return response;
+    };
+    const user = { username: 'ann', password: 'secret' };
+    const room = site.client({ cluster: 'room', auth: user, binding: { fetch } });
+    const listener = collect(await room.watch().key('k').create(), ({ kv }) => kv.string());
+    expect(changes).toBe(6);
+    await site.write();
+    await vi.waitFor(() => expect(listener.text).toBe('news'), WAIT);
+  });
+
   it('have no timer if they are WebSockets, and end in place of their next message', async () => {
     const site = new Site(CLOSED);
     const listeners = await site.listenAtSockets(await site.addAnn());

@@ -63,7 +63,9 @@ export class Tokens {
       this.#token = undefined;
       this.#rejections++;
     }
-    return !(isRenewed || mayLackPermission) || this.#rejections <= REJECTIONS_MAX;
+    // Each change of users or roles makes a JWT stale, so its rejection proves nothing.
+    const lacksPermission = mayLackPermission && !isJwt(token);
+    return !(isRenewed || lacksPermission) || this.#rejections <= REJECTIONS_MAX;
   }
 
   /** Adds the remedy to the refusal of a client that has no credentials. */
@@ -96,6 +98,8 @@ export class Tokens {
     return this.#token;
   }
 }
+
+const isJwt = (token: string | null): boolean => userOf(token) !== token;
 
 /** The claims of a JWT that name its user. Any other token stands only for itself. */
 function userOf(token: string | null): string | null {
