@@ -37,11 +37,11 @@ const commands = {
   'test:package': suite('package'),
   'test:manual': suite('manual'),
   'document:console': { typescript: 'test/console/pictures.ts' },
-  check: { program: '@biomejs/biome/bin/biome', args: ['ci', '--config-path=.ci', '.'] },
+  check: { program: '@biomejs/biome/bin/biome', args: ['ci', '.'] },
   types: { program: 'typescript/bin/tsc', args: ['-b', '.', 'src/console'] },
   format: {
     program: '@biomejs/biome/bin/biome',
-    args: ['check', '--config-path=.ci', '--write', '.'],
+    args: ['check', '--write', '.'],
   },
 };
 
