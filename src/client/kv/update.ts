@@ -1,12 +1,12 @@
 import { refuseExpiry } from '../../shared/api/expiry_options.ts';
 import type { RequestOp } from '../../shared/api/gen/messages.ts';
 import { callWithDeadlines, EXPIRY_ADVICE } from '../deadline.ts';
-import { deadlineExceeded } from '../error.ts';
 import { type Bytes, bytesOf, type KeySpace, type Value } from '../key_space.ts';
-import { type Limits, nowMs, sleep } from '../limits.ts';
+import type { Limits } from '../limits.ts';
 import type { CallOptions } from '../options.ts';
-import { Calls } from '../transport/calls.ts';
+import type { Calls } from '../transport/calls.ts';
 import type { Init } from '../transport/channel.ts';
+import { Attempts } from './attempts.ts';
 import { KeyValue } from './key_value.ts';
 import { PutBuilder } from './put.ts';
 import type { Seen } from './turn.ts';
@@ -64,10 +64,11 @@ export async function update(
     const written = { key, createRevision, modRevision: revision, version: version + 1, lease };
     return { revision, kv: value ? { ...written, value } : undefined };
   };
+  const attempts = new Attempts(calls, limits);
   const turn = calls.turn(key, limits);
   try {
     let seen = await turn.read(read(calls, key, limits));
-    for (let conflicts = 0; ; ) {
+    for (;;) {
       const current = copyOf(seen, space);
       const next = await updater(current);
       if (next === undefined) return current;
@@ -77,14 +78,12 @@ export async function update(
         seen = newer;
         continue;
       }
-      const written = newer ? null : await write(seen, value);
+      const written = newer ? null : await attempts.write(() => write(seen, value));
       if (written) {
         turn.wrote(written);
         return copyOf(written, space);
       }
-      const pauseMs = Calls.pauseMs(++conflicts);
-      if (nowMs() + pauseMs >= limits.deadlineMs) throw deadlineExceeded('none');
-      await sleep(pauseMs, limits.signal, calls.closed);
+      await attempts.pause();
       seen = await turn.read(read(calls, key, limits));
     }
   } finally {
