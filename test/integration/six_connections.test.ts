@@ -22,6 +22,15 @@ describe('a request with six connections', () => {
       }
     },
   };
+  /** Three rounds in virtual time, by the number of parallel calls. */
+  const RECORDED_MS: Record<string, Record<number, number>> = {
+    updates: { 5: 270, 6: 270, 20: 270 },
+    'large puts': { 5: 210, 6: 210, 20: 210 },
+    locks: { 5: 705, 6: 840, 20: 2_010 },
+    'puts of 100 kB': { 5: 235, 6: 235, 20: 645 },
+    'transactions with reads': { 5: 210, 6: 210, 20: 570 },
+    'loops of puts': { 5: 1_062, 6: 1_083, 20: 1_518 },
+  };
   const all = (etcd: Etcd, name: string, count: number) =>
     Promise.all(Array.from({ length: count }, (_, i) => WORK[name]?.(etcd, i)));
 
@@ -56,7 +65,9 @@ describe('a request with six connections', () => {
           return Date.now() - startMs;
         };
         // A second round of calls would double the time.
-        expect(await timed(counted)).toBeLessThanOrEqual(1.2 * (await timed(uncounted)));
+        const ms = await timed(counted);
+        expect(ms).toBeLessThanOrEqual(1.1 * (RECORDED_MS[name]?.[count] ?? 0));
+        expect(ms).toBeLessThanOrEqual(1.2 * (await timed(uncounted)));
       }),
   );
 
