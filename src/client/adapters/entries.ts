@@ -15,6 +15,7 @@ import type {
   OperationResult,
   PutBuilder,
   ReadOptions,
+  Txn,
 } from '../index.ts';
 
 /** What a write sets. The server counts `ttlMs` by its own clock. */
@@ -98,9 +99,19 @@ export class Entries {
     return { entries, last };
   }
 
-  /** @throws EtcdError */
-  async write(name: string, value: string | Uint8Array, attributes: NewAttributes): Promise<void> {
+  /** @returns false if `ifAbsent` has kept an existing key @throws EtcdError */
+  async write(
+    name: string,
+    value: string | Uint8Array,
+    attributes: NewAttributes,
+    { ifAbsent = false } = {},
+  ): Promise<boolean> {
     const etcd = this.#etcd;
+    const txn = () => (ifAbsent ? etcd.if(name, 'Create', '==', 0) : etcd.txn());
+    const finish = async (results: readonly OperationResult[]) => {
+      await this.#endLease(results);
+      return results.length > 0;
+    };
     const key = attributeKey(utf8(name));
     const { ttlMs, metadata } = attributes;
     const expiresMs = ttlMs === undefined ? attributes.expiresMs : Date.now() + ttlMs;
@@ -110,20 +121,20 @@ export class Entries {
     };
     const withLease = (atMs: number) => {
       const stored = etcd.put(key).json({ expiresMs: atMs, metadata }).getPrevious();
-      return this.#commitUntil(atMs, [stored, etcd.put(name).value(value)]);
+      return this.#commitUntil(atMs, txn(), [stored, etcd.put(name).value(value)]);
     };
     if (expiresMs !== undefined && expiresMs > deadlineLimits.deadlineMsMax) {
-      return this.#endLease(await withLease(expiresMs));
+      return finish(await withLease(expiresMs));
     }
     const first =
       metadata === undefined ? etcd.delete().key(key) : expiring(etcd.put(key).json({ metadata }));
-    const written = this.#commit(first.getPrevious(), expiring(etcd.put(name).value(value)));
+    const written = commit(txn().then(first.getPrevious(), expiring(etcd.put(name).value(value))));
     const results = await written.catch((error: EtcdError) => {
       const isUnsupported = error.code === Code.unimplemented && error.outcome === 'none';
       if (!isUnsupported || expiresMs === undefined) throw error;
       return withLease(expiresMs);
     });
-    await this.#endLease(results);
+    return finish(results);
   }
 
   /** @returns whether the key existed @throws EtcdError */
@@ -141,17 +152,16 @@ export class Entries {
     await this.#commit(...keys.map((key) => this.#etcd.delete().prefix(key)));
   }
 
-  async #commit(...operations: Operation[]): Promise<readonly OperationResult[]> {
-    const txn = this.#etcd.txn().then(...operations);
-    return (await txn.options({ leaseFallback: false }).commit()).results;
+  #commit(...operations: Operation[]): Promise<readonly OperationResult[]> {
+    return commit(this.#etcd.txn().then(...operations));
   }
 
-  async #commitUntil(expiresMs: number, puts: readonly PutBuilder[]) {
+  async #commitUntil(expiresMs: number, txn: Txn, puts: readonly PutBuilder[]) {
     const ttlSeconds = Math.max(1, Math.ceil((expiresMs - Date.now()) / 1000));
     const lease = this.#etcd.lease(ttlSeconds, { keepalive: false });
     const id = await lease.grant();
     try {
-      return await this.#commit(...puts.map((put) => put.lease(id)));
+      return await commit(txn.then(...puts.map((put) => put.lease(id))));
     } catch (error) {
       // After an unknown outcome the keys may exist, and the lease must delete them later.
       if ((error as EtcdError).outcome === 'none') await lease.revoke().catch(() => {});
@@ -171,6 +181,10 @@ export class Entries {
     // The write is done, and the lease expires anyway.
     await lease.revoke().catch(() => {});
   }
+}
+
+async function commit(txn: Txn): Promise<readonly OperationResult[]> {
+  return (await txn.options({ leaseFallback: false }).commit()).results;
 }
 
 function attributeKey(key: Uint8Array): Uint8Array {

@@ -32,10 +32,10 @@ export class KeyvEdgetcd {
     return values;
   }
 
-  set(key: string, value: string, ttlMs?: number): Promise<void> {
-    if (!ttlMs || ttlMs === Infinity) return this.#entries.write(key, value, {});
+  async set(key: string, value: string, ttlMs?: number): Promise<void> {
+    if (!ttlMs || ttlMs === Infinity) return void (await this.#entries.write(key, value, {}));
     // Keyv passes a negative time on, for a value that has expired already.
-    return this.#entries.write(
+    await this.#entries.write(
       key,
       value,
       ttlMs > 0 ? { ttlMs } : { expiresMs: Date.now() + ttlMs },

@@ -5,6 +5,7 @@ import { kvLimits } from '../../shared/config/workers_kv.ts';
 import { utf8 } from '../../shared/lib/bytes.ts';
 import type { KeyValue, Namespace, ReadOptions } from '../index.ts';
 import { Entries, type Entry } from './entries.ts';
+import { CREATE } from './kv_copy.ts';
 import {
   attributesOf,
   bytesOf,
@@ -14,6 +15,7 @@ import {
   type PutValue,
 } from './kv_input.ts';
 
+export { type CopyOptions, type CopyResult, copyKV, type SkipReason } from './kv_copy.ts';
 export type { PutOptions, PutValue };
 
 type Type = 'text' | 'json' | 'arrayBuffer' | 'stream';
@@ -97,6 +99,11 @@ export class EtcdKV<Key extends string = string> {
     const attributes = attributesOf(options ?? {});
     const bytes = bytesOf(value);
     await this.#entries.write(name, bytes instanceof Promise ? await bytes : bytes, attributes);
+  }
+
+  /** For `copyKV`: a put that keeps an existing key. @returns whether it has written */
+  [CREATE](key: string, value: Uint8Array, options: PutOptions): Promise<boolean> {
+    return this.#entries.write(nameOf(key), value, attributesOf(options), { ifAbsent: true });
   }
 
   /** Deletes a key, if it exists. */

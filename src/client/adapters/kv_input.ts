@@ -62,7 +62,11 @@ export function bytesOf(value: PutValue): Uint8Array | Promise<Uint8Array> {
   throw new TypeError('a value is text, an ArrayBuffer, a view of one, or a ReadableStream');
 }
 
-async function collect(stream: ReadableStream): Promise<Uint8Array> {
+/** Reads a stream, and cancels it once it is too long. @throws RangeError in that case */
+export async function collect(
+  stream: ReadableStream,
+  bytesMax: number = kvLimits.valueBytesMax,
+): Promise<Uint8Array> {
   const reader = stream.getReader();
   const chunks: Uint8Array[] = [];
   let length = 0;
@@ -73,7 +77,7 @@ async function collect(stream: ReadableStream): Promise<Uint8Array> {
         throw new TypeError('the stream of a value must have bytes');
       }
       length += chunk.length;
-      checkLength(length);
+      checkLength(length, bytesMax);
       chunks.push(chunk.slice());
     }
   } catch (error) {
@@ -88,6 +92,6 @@ function checked(bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
-function checkLength(length: number): void {
-  checkRange('the number of bytes of the value', length, 0, kvLimits.valueBytesMax);
+function checkLength(length: number, bytesMax: number = kvLimits.valueBytesMax): void {
+  checkRange('the number of bytes of the value', length, 0, bytesMax);
 }

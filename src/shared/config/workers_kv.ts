@@ -13,3 +13,20 @@ export const kvLimits = {
   /** The keys of one bulk read. They fit into a nested transaction, which takes 126 operations. */
   bulkKeysMax: 100,
 } as const;
+
+/** Limits of one step of `copyKV`. */
+export const kvCopyLimits = {
+  /**
+   * A key takes three of a request's 1,000 operations, which leaves room for retries. The Free
+   * plan's 1,000 daily lists then cover as many keys as its 100,000 daily reads.
+   */
+  keysMax: 100,
+  /** Each key in flight holds its value in memory, and one of a request's six connections. */
+  parallelKeys: 5,
+  /** A request also has the metadata, and three times the key with its namespace. */
+  valueBytesMax: kvLimits.valueBytesMax - 8_192,
+  /** The expiration must still be a minute away when the put arrives. */
+  ttlSecondsMin: kvLimits.ttlSecondsMin + 5,
+  /** Workers KV takes an expiration or a TTL as a 32-bit integer, which as a date ends in 2038. */
+  secondsMax: 2 ** 31 - 1,
+} as const;
