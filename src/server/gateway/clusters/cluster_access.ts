@@ -2,6 +2,7 @@ import { permittedUser } from '../../../shared/api/auth/admission.ts';
 import type { Admission, Sponsor } from '../../../shared/api/call.ts';
 import { accessOf } from '../../../shared/api/clusters/access.ts';
 import { isScratchName, nameProblem } from '../../../shared/api/clusters/definition.ts';
+import { CLIENT_ERRORS } from '../../../shared/api/errors/client_errors.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
 import { equalSecrets } from '../../../shared/lib/constant_time.ts';
@@ -11,9 +12,11 @@ import type { GatewayEnv } from '../gateway_config.ts';
 import { mayUseCookie } from '../http/cors.ts';
 import { ANYWHERE, callWithFailover } from '../member_call.ts';
 
+/** `denied`: the token's user may not use the cluster. Null: the token names no user. */
+type Verdict = Sponsor | 'denied' | null;
+
 interface Known {
-  /** Null: the token does not open the cluster. */
-  readonly sponsor: Sponsor | null;
+  readonly sponsor: Verdict;
   readonly untilMs: number;
 }
 
@@ -44,7 +47,7 @@ export class ClusterAccess {
       isOpen: named.access === 'open',
       sponsorOf: (own) => this.#sponsorOf(own, name, site),
     });
-    if (!access.isGranted) throw refused(site, access.problem);
+    if (!access.isGranted) throw refused(site, access.problem, access.isDenied);
     return access.admission ?? null;
   }
 
@@ -54,11 +57,12 @@ export class ClusterAccess {
   async checkAll(request: Request, prefix: string, site: Deployment): Promise<void> {
     const { token } = pageContext(request, false);
     if (site.settings.named.access === 'open' || hasOperatorToken(request, site)) return;
-    if (token !== null && (await sponsorOf(site, token, { name: prefix, isPrefix: true }))) return;
+    const verdict = token && (await sponsorOf(site, token, { name: prefix, isPrefix: true }));
+    if (verdict && verdict !== 'denied') return;
     throw refused(site, 'a list needs a credential for all clusters that begin with its prefix');
   }
 
-  async #sponsorOf(token: string, name: string, site: Deployment): Promise<Sponsor | null> {
+  async #sponsorOf(token: string, name: string, site: Deployment): Promise<Verdict> {
     // No member accepts it, and two thousand of them would fill the isolate.
     if (token.length > limits.authTokenCharsMax) return null;
     const nowMs = Date.now();
@@ -77,22 +81,25 @@ export class ClusterAccess {
 /**
  * The same for every name, whether the cluster exists or not.
  * @param problem of a token that the app has signed
+ * @param isDenied a new login would not help, which etcd's text for a missing permission tells the
+ * client. The code stays the same, because programs test for it.
  */
-function refused({ settings }: Deployment, problem: string | null): EtcdError {
+function refused({ settings }: Deployment, problem: string | null, isDenied = false): EtcdError {
+  const permission = isDenied ? ' whose user may write the key clusters/<name>' : '';
   const users = settings.named.admitsUsers
-    ? ''
+    ? permission
     : ', and its users have none while ALLOW_NONE_AUTHENTICATION lets any client become root';
   const reason = problem ?? `a named cluster needs a credential of the deployment${users}`;
-  return new EtcdError(Code.unauthenticated, `edgetcd: ${reason}: see docs/reference/clusters.md`);
+  const start = isDenied ? CLIENT_ERRORS.permissionDenied[1] : 'edgetcd';
+  return new EtcdError(Code.unauthenticated, `${start}: ${reason}: see docs/reference/clusters.md`);
 }
 
-/** @returns the user of the token, if that user has the permission; otherwise null */
 async function sponsorOf(
   { cluster, settings }: Deployment,
   token: string,
   clusters: Parameters<typeof permittedUser>[2],
-): Promise<Sponsor | null> {
-  if (!settings.named.admitsUsers) return null;
+): Promise<Verdict> {
+  if (!settings.named.admitsUsers) return 'denied';
   const checkedMs = Date.now();
   const to = { ...ANYWHERE, isHarmless: true };
   const user = await permittedUser(
@@ -100,7 +107,8 @@ async function sponsorOf(
     { token },
     clusters,
   );
-  return user && { ...user, token, members: cluster.names, checkedMs };
+  if (user === null || user === 'denied') return user;
+  return { ...user, token, members: cluster.names, checkedMs };
 }
 
 /**

@@ -101,10 +101,14 @@ export function deploymentAccess(
   bindings: MemberBindings,
   { deployment: path, cluster: name }: { readonly deployment: string; readonly cluster: string },
 ): DeploymentAccess {
-  const userOf = (members: readonly string[], caller: Pick<CallContext, 'token' | 'admission'>) => {
+  const userOf = async (
+    members: readonly string[],
+    caller: Pick<CallContext, 'token' | 'admission'>,
+  ) => {
     const own = { path, members, jurisdiction: jurisdictionOf(bindings) };
     const call: Call = (...args) => callOther(bindings, own, ...args);
-    return permittedUser(call, caller, { name, isPrefix: false });
+    const user = await permittedUser(call, caller, { name, isPrefix: false });
+    return user === 'denied' ? null : user;
   };
   return {
     async isPermitted({ user, subject, members }, token) {

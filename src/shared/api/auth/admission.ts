@@ -42,14 +42,15 @@ export type Call = (path: string, body: string, context: CallContext) => Promise
 /**
  * Asks whether a user of the deployment's own cluster may write the key `clusters/<name>` there, or
  * all keys that begin with it.
- * @returns the user, whose name an earlier release does not report; null if the user may not
+ * @returns the user, whose name an earlier release does not report; `denied` if the user may
+ * not; null if the token names no user, as one that has expired
  * @throws EtcdError if the cluster cannot tell
  */
 export async function permittedUser(
   call: Call,
   caller: Pick<CallContext, 'token' | 'admission'>,
   { name, isPrefix }: { readonly name: string; readonly isPrefix: boolean },
-): Promise<Pick<Sponsor, 'user' | 'subject'> | null> {
+): Promise<Pick<Sponsor, 'user' | 'subject'> | 'denied' | null> {
   // Members check the permissions for both branches. Without a comparison, this one is never taken.
   const body = JSON.stringify({
     failure: [{ request_delete_range: { key_utf8: `clusters/${name}`, prefix: isPrefix } }],
@@ -64,6 +65,7 @@ export async function permittedUser(
   const [own, anonymous] = await Promise.all([ask(caller), ask({ token: null })]);
   // While authentication is disabled, every request succeeds, and no token proves anything.
   const needsUser = anonymous.status === httpStatusOf(Code.invalidArgument) && own.user !== '';
+  if (own.status === httpStatusOf(Code.permissionDenied)) return 'denied';
   if (own.status !== 200 || !needsUser) return null;
   return { user: own.user ?? null, ...(own.subject && { subject: own.subject }) };
 }

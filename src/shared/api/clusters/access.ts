@@ -15,15 +15,15 @@ export interface AccessRules {
   readonly key: string | null;
   /** A request needs no credential of the deployment. */
   readonly isOpen: boolean;
-  /** The user of the deployment's own cluster, if that user has the permission. */
-  sponsorOf(token: string): Promise<Sponsor | null>;
+  /** The user of the deployment's own cluster, or `denied` if that user lacks the permission. */
+  sponsorOf(token: string): Promise<Sponsor | 'denied' | null>;
 }
 
 export type Access =
   /** Without an admission, the request has the rights of its token in the cluster itself. */
   | { readonly isGranted: true; readonly admission: Admission | undefined }
-  /** The problem is that of a token which the app has signed. */
-  | { readonly isGranted: false; readonly problem: string | null };
+  /** The problem is that of a token which the app has signed. No new login mends a denial. */
+  | { readonly isGranted: false; readonly problem: string | null; readonly isDenied: boolean };
 
 /**
  * Turns a token into the identity that it has in a named cluster. The gateway does so for each
@@ -42,7 +42,8 @@ export async function accessOf(
   if (signed !== null && typeof signed === 'object') return { isGranted: true, admission: signed };
   if (isOpen) return { isGranted: true, admission: undefined };
   const sponsor = token === null ? null : await sponsorOf(token);
-  if (sponsor === null) return { isGranted: false, problem: signed };
+  const isDenied = sponsor === 'denied';
+  if (sponsor === null || isDenied) return { isGranted: false, problem: signed, isDenied };
   return { isGranted: true, admission: { ...admitAs('root'), sponsor } };
 }
 
@@ -78,6 +79,8 @@ async function verify(
     // These errors follow the check of the signature.
     if (error instanceof errors.JWTExpired) return 'the token has expired';
     const isClaim = error instanceof errors.JWTClaimValidationFailed;
+    // The same key may sign the tokens of logins, which need none of these claims.
+    if (isClaim && 'username' in error.payload && 'revision' in error.payload) return null;
     return isClaim ? `the token has no valid claim ${error.claim}` : null;
   }
   const { cluster, role, sub, exp, iat } = claims;
