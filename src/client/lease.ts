@@ -6,9 +6,10 @@ import { EtcdLeaseInvalidError, EtcdLockFailedError, errorOf } from './error.ts'
 import type { Bytes, KeySpace, Value } from './key_space.ts';
 import { PutBuilder } from './kv/put.ts';
 import { type LeaseId, leaseIdOf, randomLeaseId } from './lease_id.ts';
-import { type Limits, nowMs, Shared, sleepBy } from './limits.ts';
+import { type Limits, nowMs, sleepBy } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import type { PutResult } from './result.ts';
+import { Shared } from './shared.ts';
 import { Calls } from './transport/calls.ts';
 
 /** Renewals per time to live. The lease survives two failures in a row. */

@@ -136,34 +136,3 @@ export class HangUp {
     this.#controller.abort(reason);
   }
 }
-
-/**
- * Work that concurrent callers share. Each caller waits within its own limits. When the last one
- * stops waiting, the work is aborted.
- */
-export class Shared<T> {
-  #run: { readonly result: Promise<T>; readonly hangUp: HangUp; waiting: number } | null = null;
-
-  /** Whether any caller is waiting. */
-  get busy(): boolean {
-    return this.#run !== null;
-  }
-
-  async join(work: (signal: AbortSignal) => Promise<T>, limits: Limits): Promise<T> {
-    if (this.#run === null) {
-      const hangUp = new HangUp(Infinity);
-      this.#run = { result: work(hangUp.signal), hangUp, waiting: 0 };
-    }
-    const run = this.#run;
-    run.waiting++;
-    try {
-      return await within(run.result, limits);
-    } finally {
-      run.waiting--;
-      if (run.waiting === 0) {
-        this.#run = null;
-        run.hangUp.abort();
-      }
-    }
-  }
-}

@@ -14,6 +14,7 @@ const OPERATOR = 'operator';
 const ROOM = '/clusters/room';
 const ON = { EDGETCD_CLUSTERS: 'on', EDGETCD_OPERATOR_TOKEN: OPERATOR, EDGETCD_CLUSTER_KEY: KEY };
 const CLOSED = { ...ON, ALLOW_NONE_AUTHENTICATION: '' };
+const JWTS = { ETCD_AUTH_TOKEN: 'jwt,sign-method=HS256,priv-key=$K', K: KEY };
 const AS_ROOT = { role: 'root' };
 const WATCH = { create_request: { key_utf8: 'k' } };
 const WAIT = { timeout: 20_000, interval: 5 };
@@ -180,10 +181,15 @@ describe('the open connections to a named cluster', () => {
     await expect(session.put('other', 'again')).rejects.toThrow(/invalid auth token/);
   });
 
-  it.each([undefined, 'fetch', 'session'] as const)(
-    'do not return by logins of a user without the permission, with the transport %s',
-    async (transport) => {
-      const site = new Site(CLOSED);
+  it.each([
+    [undefined, 'simple'],
+    ['fetch', 'simple'],
+    ['session', 'simple'],
+    [undefined, 'signed'],
+  ] as const)(
+    'do not return by logins of a user without the permission, with the transport %s and %s tokens',
+    async (transport, tokens) => {
+      const site = new Site({ ...CLOSED, ...(tokens === 'signed' && JWTS) });
       await site.addAnn();
       const auth = { username: 'ann', password: 'secret' };
       const room = site.client({ cluster: 'room', auth, ...(transport && { transport }) });
@@ -194,7 +200,10 @@ describe('the open connections to a named cluster', () => {
       await site.clock.advance(2 * limits.clusterAccessMs);
       await site.write();
       await expectCutOff(site, listeners);
-      await expect(watch()).rejects.toMatchObject({ code: Code.unauthenticated });
+      await expect(watch()).rejects.toMatchObject({
+        code: Code.unauthenticated,
+        message: expect.stringContaining('whose user may write the key clusters/'),
+      });
       await ann.addRole('rooms');
       const later = collect(await watch(), ({ kv }) => kv.string());
       await site.write();
@@ -203,8 +212,7 @@ describe('the open connections to a named cluster', () => {
   );
 
   it('begin although changes of roles make many new JWTs stale', async () => {
-    const variables = { ETCD_AUTH_TOKEN: 'jwt,sign-method=HS256,priv-key=$K', K: KEY };
-    const site = new Site({ ...CLOSED, ...variables });
+    const site = new Site({ ...CLOSED, ...JWTS });
     await site.addAnn();
     const { auth } = site.client({}, AS_ROOT);
     let changes = 0;

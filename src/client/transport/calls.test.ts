@@ -94,20 +94,6 @@ describe('a read', () => {
     expect(busy.requests).toHaveLength(1);
   });
 
-  it('gives each endpoint a share of the timeout', async () => {
-    const seen: number[] = [];
-    // The clock stands still until the first attempt, however slow the machine is.
-    const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now());
-    const answer: Answer = (_, { deadlineMs }) => {
-      seen.push(Math.round(deadlineMs - performance.now()));
-      clock.mockRestore();
-      throw new EtcdError(Code.deadlineExceeded, 'context deadline exceeded', 'unknown');
-    };
-    const calls = callsOf([new FakeChannel(answer), new FakeChannel()]);
-    await calls.unary('/v3/kv/range', {}, { timeoutMs: 60_000 });
-    expect(seen).toEqual([3_000]);
-  });
-
   it.each([
     ['an invalid request', errorOf(Code.invalidArgument, 'etcdserver: key is not provided')],
     ['an error that is not from etcd', new TypeError('no')],

@@ -3,6 +3,7 @@ import { must } from '../../shared/lib/assert.ts';
 import { wallClock } from '../../shared/lib/timers.ts';
 import { Code, connectionLost, EtcdError, isResumableOrLate } from '../error.ts';
 import { type HangUp, nowMs } from '../limits.ts';
+import { Broadcast } from '../shared.ts';
 import type { CallContext, Channel } from './channel.ts';
 
 /** A probe without a response must not keep a process running for long. */
@@ -23,12 +24,15 @@ const LEADER_SEARCH_PAUSE_MS = 30_000;
 /** An endpoint, and whether it responds. */
 export class Endpoint {
   readonly channel: Channel;
-  /** The long-running calls at this endpoint. */
-  readonly lasting = new Set<HangUp>();
+  /** The attempts that stay open here although their calls have moved on. */
+  slowAttempts = 0;
   /** Until then the client assumes that the server still knows no idempotency keys. */
   keylessUntilMs = 0;
   responsiveness = new Responsiveness(nowMs, wallClock.setTimer);
+  readonly #failed = new Broadcast();
   #open = 0;
+  /** The last deadline of the open calls. One whose request has ended stays open for ever. */
+  #openUntilMs = 0;
   /** Start of the current silence: the last response, or the start of the first pending call. */
   #silentSinceMs = 0;
 
@@ -37,8 +41,9 @@ export class Endpoint {
   }
 
   /** Waits for a call. If it times out after a long silence, the long-running calls fail too. */
-  async attempt<T>(call: Promise<T>): Promise<T> {
-    if (this.#open++ === 0) this.#silentSinceMs = nowMs();
+  async attempt<T>(call: Promise<T>, deadlineMs: number): Promise<T> {
+    if (this.#open++ === 0 || nowMs() > this.#openUntilMs) this.#silentSinceMs = nowMs();
+    this.#openUntilMs = Math.max(this.#openUntilMs, deadlineMs);
     try {
       const response = await call;
       this.#silentSinceMs = nowMs();
@@ -53,10 +58,15 @@ export class Endpoint {
     }
   }
 
+  /** Registers a long-running call. @returns the function for its end */
+  addLasting(hangUp: HangUp): () => void {
+    const fail = (): void => hangUp.abort(connectionLost(true, 'the server does not respond'));
+    return this.#failed.once(fail, SILENT_MS / 3);
+  }
+
   /** Fails the long-running calls, because the endpoint has stopped responding. */
   failLasting(): void {
-    const error = connectionLost(true, 'the server does not respond');
-    for (const each of this.lasting) each.abort(error);
+    this.#failed.emit();
   }
 }
 

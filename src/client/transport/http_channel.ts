@@ -14,7 +14,7 @@ import type {
   UnaryPath,
 } from './channel.ts';
 import { encodeJson, fromJson } from './json.ts';
-import { HEARTBEATS, orSilence, readLines } from './lines.ts';
+import { HEARTBEATS, orSilence, readLines, readText } from './lines.ts';
 import { type Fields, requestSchema, responseSchema } from './schema.ts';
 
 /** The JSON gateway of one endpoint. Each call is an HTTP request. */
@@ -101,7 +101,7 @@ export class HttpChannel implements Channel {
       const response = await this.#send(method, path, body, context, hangUp.signal);
       isSent = true;
       const mayWait = context.deadlineMs === Infinity || WAITING_PATHS.includes(path);
-      const text = await textOf(response, mayWait);
+      const text = await textOf(response, mayWait, context.onProgress);
       if (!response.ok || isFailure(text)) throw this.#refusal(response, text);
       if (response.status === 204) return [null, response.headers];
       return [path === '/metrics' ? text : this.#parsed(text), response.headers];
@@ -230,7 +230,13 @@ function refusalOf(text: string): Refusal {
 }
 
 /** @param mayWait the server sends blanks while it waits; without them the connection is dead */
-async function textOf(response: Response, mayWait: boolean): Promise<string> {
+async function textOf(
+  response: Response,
+  mayWait: boolean,
+  onProgress?: () => void,
+): Promise<string> {
+  if (onProgress && response.ok && response.body?.getReader)
+    return readText(response.body, onProgress);
   if (!mayWait || response.body === null) return response.text();
   let text = '';
   for await (const line of readLines(response.body)) {

@@ -58,3 +58,18 @@ export async function orSilence<T>(next: Promise<T>): Promise<T> {
     clearTimeout(timer);
   }
 }
+
+/** The whole body. It reports each part, by which the caller tells a slow link from a dead one. */
+export async function readText(
+  body: ReadableStream<Uint8Array>,
+  onPart: () => void,
+): Promise<string> {
+  const reader = body.getReader();
+  const decoder = new TextDecoder();
+  for (let text = ''; ; ) {
+    const { done, value } = await reader.read();
+    if (done) return text + decoder.decode();
+    onPart();
+    text += decoder.decode(value, { stream: true });
+  }
+}

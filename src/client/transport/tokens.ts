@@ -1,12 +1,10 @@
 import { connectionLost, EtcdError, isAuthOff, withLoginAdvice } from '../error.ts';
-import { type Limits, nowMs, Shared, within } from '../limits.ts';
+import { type Limits, nowMs, within } from '../limits.ts';
 import type { AuthOptions } from '../options.ts';
+import { Shared } from '../shared.ts';
 import type { SharedLogin } from './shared_login.ts';
 
-/** How many new tokens may fail in a row before a watch gives up, if none may ever work. */
-const REJECTIONS_MAX = 4;
-
-/** How long that function may take: a watch has no deadline of its own. */
+/** How long the caller's function may take: a watch has no deadline of its own. */
 const RENEWAL_MS_MAX = 10_000;
 
 /** Requests a token from the cluster, until the signal fires. */
@@ -25,7 +23,6 @@ export class Tokens {
   readonly #auth: AuthOptions | null;
   /** undefined: the client must request a token. null: the client is anonymous. */
   #token: string | null | undefined;
-  #rejections = 0;
   readonly #asking = new Shared<string | null>();
   readonly #shared: SharedLogin | null;
 
@@ -50,22 +47,17 @@ export class Tokens {
     return this.#asking.join((signal) => this.#ask(logIn, signal), limits);
   }
 
-  /**
-   * Discards an invalid token.
-   * @param mayLackPermission the server also calls a token invalid if its user has no access
-   * @returns whether the client can request another one
-   */
-  forget(token: string | null, mayLackPermission: boolean): boolean {
-    const isRenewed = typeof this.#auth?.token === 'function';
-    if (!isRenewed && this.#auth?.username === undefined) return false;
+  /** Whether the tokens come from the caller's function. */
+  get areOfFunction(): boolean {
+    return typeof this.#auth?.token === 'function';
+  }
+
+  /** Discards an invalid token. @returns whether the client can request another one */
+  forget(token: string | null): boolean {
+    if (!this.areOfFunction && this.#auth?.username === undefined) return false;
     this.#shared?.forget(token);
-    if (this.#token === token) {
-      this.#token = undefined;
-      this.#rejections++;
-    }
-    // Each change of users or roles makes a JWT stale, so its rejection proves nothing.
-    const lacksPermission = mayLackPermission && !isJwt(token);
-    return !(isRenewed || lacksPermission) || this.#rejections <= REJECTIONS_MAX;
+    if (this.#token === token) this.#token = undefined;
+    return true;
   }
 
   /** Adds the remedy to the refusal of a client that has no credentials. */
@@ -75,12 +67,7 @@ export class Tokens {
 
   /** Whether both tokens are known to be of one user, with one role and subject. */
   isSameUser(a: string | null, b: string | null): boolean {
-    return typeof this.#auth?.token !== 'function' || userOf(a) === userOf(b);
-  }
-
-  /** A server has accepted a token. */
-  accepted(): void {
-    this.#rejections = 0;
+    return !this.areOfFunction || userOf(a) === userOf(b);
   }
 
   async #ask(logIn: LogIn, signal: AbortSignal): Promise<string | null> {
@@ -98,8 +85,6 @@ export class Tokens {
     return this.#token;
   }
 }
-
-const isJwt = (token: string | null): boolean => userOf(token) !== token;
 
 /** The claims of a JWT that name its user. Any other token stands only for itself. */
 function userOf(token: string | null): string | null {

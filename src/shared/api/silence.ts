@@ -60,6 +60,11 @@ export class Responsiveness {
     return this.#silentUntilMs > 0 && this.#nowMs() < this.#silentUntilMs;
   }
 
+  /** How often it has shown that it serves. */
+  get replies(): number {
+    return this.#replies;
+  }
+
   /** When it last fell silent. */
   get silentSinceMs(): number {
     return this.#silentSinceMs;

@@ -1,0 +1,131 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import {
+  failure,
+  hang,
+  header,
+  type Serve,
+  Servers,
+  stopped,
+  well,
+} from '../../../test/support/client/fake_servers.ts';
+import { Code, type Etcd } from '../index.ts';
+import { sleep } from '../limits.ts';
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+const slow =
+  (ms: number, serve = well): Serve =>
+  async (path, body, init) => {
+    await sleep(ms, init.signal);
+    return serve(path, body, init);
+  };
+
+/** Serves probes at once, and reads in another way. */
+const reading =
+  (serve: Serve): Serve =>
+  (path, ...rest) =>
+    path === '/v3/kv/range' ? serve(path, ...rest) : { header, leader: '1' };
+
+/** Sends a part of its response each second. */
+const trickling = (parts: number, then: 'ends' | 'dies'): Serve =>
+  reading((_path, _body, init) => {
+    let sent = 0;
+    const pull = async (body: ReadableStreamDefaultController) => {
+      await sleep(1_000, init.signal);
+      if (++sent < parts) return body.enqueue(Uint8Array.of(32));
+      if (then === 'dies') await hang(init);
+      body.enqueue(new TextEncoder().encode(JSON.stringify({ header })));
+      body.close();
+    };
+    return new Response(new ReadableStream({ pull }));
+  });
+
+/** The result of a call, and its time in whole seconds. */
+async function timed(call: PromiseLike<unknown>): Promise<[unknown, number]> {
+  const startMs = performance.now();
+  const seconds = () => Math.floor((performance.now() - startMs) / 1_000);
+  const ended = failure(call).then((result): [unknown, number] => [result, seconds()]);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(vi.getTimerCount()).toBe(0);
+  return ended;
+}
+
+const three = (serve: Serve) => new Servers({ a: serve, b: serve, c: serve });
+
+describe('a slow response', () => {
+  it.each<[string, (etcd: Etcd) => PromiseLike<unknown>]>([
+    ['a get', (etcd) => etcd.get('k')],
+    ['a transaction without writes', (etcd) => etcd.txn().then(etcd.get('k')).commit()],
+    ['a put', (etcd) => etcd.put('k', 'v')],
+    ['a grant', (etcd) => etcd.lease(90, { keepalive: false }).grant()],
+  ])('answers %s at several endpoints', async (_, call) => {
+    for (const seconds of [3, 20]) {
+      const etcd = three(slow(1_000 * seconds + 500)).open({ timeoutMs: 30_000 });
+      expect(await timed(call(etcd))).toEqual(['no error', seconds]);
+    }
+  });
+
+  it('answers a login', async () => {
+    const serve: Serve = (path) => (path.endsWith('authenticate') ? { token: 't' } : { header });
+    const etcd = three(slow(3_500, serve)).open({ auth: { username: 'u', password: 'p' } });
+    expect(await timed(etcd.get('k'))).toEqual(['no error', 7]);
+  });
+
+  it('answers a read without a timeout at the only endpoint', async () => {
+    const etcd = new Servers({ a: slow(25_000) }).open({ timeoutMs: 0 });
+    expect(await timed(etcd.get('k'))).toEqual(['no error', 25]);
+  });
+
+  it('answers each read of a crowd', async () => {
+    const etcd = three(reading(slow(3_500))).open();
+    const reads = Array.from({ length: 50 }, () => etcd.get('k'));
+    expect(await timed(Promise.all(reads))).toEqual(['no error', 3]);
+  });
+
+  it('answers a read that began at a dead endpoint', async () => {
+    const etcd = new Servers({ a: stopped, b: reading(slow(5_000)) }).open();
+    expect(await timed(etcd.get('k'))).toEqual(['no error', 7]);
+  });
+
+  it('ends the call if it is a rejection', async () => {
+    const denied = { code: Code.permissionDenied, message: 'etcdserver: permission denied' };
+    const servers = three(reading(slow(3_500, () => Response.json(denied, { status: 403 }))));
+    expect(await timed(servers.open().get('k'))).toMatchObject([denied, 3]);
+  });
+
+  it('has the link for itself while its parts arrive', async () => {
+    const servers = three(trickling(9, 'ends'));
+    expect(await timed(servers.open().get('k'))).toEqual(['no error', 9]);
+    expect(servers.asked.filter((it) => it.endsWith('range'))).toHaveLength(1);
+  });
+});
+
+describe('a read leaves an endpoint', () => {
+  it('that loses it after a share of the timeout, and then closes that request', async () => {
+    const signals: RequestInit['signal'][] = [];
+    const loses = reading((_path, _body, init) => signals.push(init.signal) && hang(init));
+    const etcd = new Servers({ a: loses, b: well }).open({ timeoutMs: 600_000 });
+    expect(await timed(etcd.get('k'))).toEqual(['no error', 3]);
+    expect(signals.map((signal) => signal?.aborted)).toEqual([true]);
+  });
+
+  it('that dies in the middle of the response', async () => {
+    const etcd = new Servers({ a: trickling(3, 'dies'), b: well }).open();
+    expect(await timed(etcd.get('k'))).toEqual(['no error', 5]);
+  });
+
+  it('that is dead, and holds all six connections of a request', async () => {
+    let open = 0;
+    const limited =
+      (serve: Serve): Serve =>
+      async (path, body, init) => {
+        while (open === 6) await sleep(10, init.signal);
+        open++;
+        return Promise.resolve(serve(path, body, init)).finally(() => open--);
+      };
+    const etcd = new Servers({ a: limited(stopped), b: limited(well) }).open();
+    const reads = Array.from({ length: 20 }, () => etcd.get('k'));
+    expect(await timed(Promise.all(reads))).toEqual(['no error', 3]);
+  });
+});

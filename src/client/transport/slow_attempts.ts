@@ -1,0 +1,113 @@
+import { platformClock } from '../clock.ts';
+import { deadlineExceeded, isResumableOrLate, isUnsupported } from '../error.ts';
+import { HangUp, nowMs } from '../limits.ts';
+import type { Try } from '../write_once.ts';
+import type { Endpoint } from './endpoints.ts';
+
+/**
+ * How many attempts may stay open at an endpoint that shows no sign of life. A request of a Worker
+ * has six connections, and two dead endpoints must leave some for the third.
+ */
+const KEPT_MAX = 2;
+
+/**
+ * The attempts of a call that may run twice. The client cannot tell a slow response from a lost
+ * one. So an attempt that has used up its share of the time lets the next one begin, but stays
+ * open, and may still answer the call. A call keeps one such attempt at each endpoint.
+ */
+export class SlowAttempts<T> {
+  /** The first response to any attempt, or the error of a slow one that a retry would not mend. */
+  #answer: Promise<T> | null = null;
+  #answered: (answer: Promise<T>) => void = () => {};
+  readonly #send: Try<T>;
+  readonly #deadlineMs: number;
+  readonly #kept = new Map<Endpoint, HangUp>();
+  /** How many attempts the call may still give up to free a connection. */
+  #spare: number;
+  #isOver = false;
+
+  /** @param deadlineMs of the whole call */
+  constructor(send: Try<T>, deadlineMs: number, endpoints: number) {
+    this.#send = send;
+    this.#deadlineMs = deadlineMs;
+    this.#spare = endpoints - 1;
+  }
+
+  /** Times out at the end of the share, which begins anew with each part of a response. */
+  readonly attempt: Try<T> = (endpoint, context) =>
+    new Promise((resolve, reject) => {
+      const hangUp = new HangUp(Infinity, context.signal);
+      const shareMs = context.deadlineMs - nowMs();
+      const { replies } = endpoint.responsiveness;
+      let heardMs = nowMs();
+      const onProgress = (): void => {
+        heardMs = nowMs();
+        endpoint.responsiveness.heard();
+      };
+      const own = { ...context, deadlineMs: this.#deadlineMs, signal: hangUp.signal, onProgress };
+      const sent = this.#send(endpoint, own);
+      const check = (): void => {
+        // The channel reports the end of the whole call, and knows whether it has sent the request.
+        if (heardMs + shareMs >= this.#deadlineMs - 1) return;
+        const leftMs = heardMs + shareMs - nowMs();
+        if (leftMs > 0 && !this.#isOver) {
+          cancel = platformClock.after(leftMs, check);
+          return;
+        }
+        reject(deadlineExceeded());
+        if (this.#mayKeep(endpoint, replies)) this.#keep(endpoint, hangUp, sent);
+        else hangUp.abort();
+      };
+      let cancel = platformClock.after(shareMs, check);
+      const ended = (): void => {
+        cancel();
+        hangUp.done();
+      };
+      sent.then(ended, ended);
+      sent.then((response) => {
+        resolve(response);
+        this.#settle(sent);
+      }, reject);
+    });
+
+  /** Makes a further attempt unless the call has its answer. An earlier one may still win. */
+  race(attempt: () => Promise<T>): Promise<T> {
+    if (this.#answer) return this.#answer;
+    return new Promise((resolve, reject) => {
+      this.#answered = resolve;
+      attempt().then(resolve, reject);
+    });
+  }
+
+  /** The call is over. A request that stays open would keep a process running. */
+  end(): void {
+    this.#isOver = true;
+    for (const hangUp of this.#kept.values()) hangUp.abort();
+  }
+
+  #settle(answer: Promise<T>): void {
+    this.#answer ??= answer;
+    this.#answered(answer);
+  }
+
+  /** @param repliesBefore those of the endpoint when the attempt began */
+  #mayKeep(endpoint: Endpoint, repliesBefore: number): boolean {
+    if (this.#isOver || this.#kept.has(endpoint)) return false;
+    const { isSilent, replies } = endpoint.responsiveness;
+    const isAlive = !isSilent && replies > repliesBefore;
+    return isAlive || endpoint.slowAttempts < KEPT_MAX || this.#spare-- <= 0;
+  }
+
+  #keep(endpoint: Endpoint, hangUp: HangUp, sent: Promise<T>): void {
+    this.#kept.set(endpoint, hangUp);
+    endpoint.slowAttempts++;
+    void sent
+      .catch((error) => {
+        if (!isResumableOrLate(error) && !isUnsupported(Object(error))) this.#settle(sent);
+      })
+      .then(() => {
+        this.#kept.delete(endpoint);
+        endpoint.slowAttempts--;
+      });
+  }
+}
