@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { type Conditions, DEFAULTS } from '../../../src/cli/conditions/conditions.ts';
 import { delayBody } from '../../../src/cli/conditions/delivery.ts';
 import { CALLS, distantNamespace } from '../../../src/cli/conditions/distant_namespace.ts';
@@ -18,6 +19,10 @@ import { type Release, Site } from './site.ts';
 const ROUND_TRIP_MS = 10;
 const LOST = 'Network connection lost.';
 const DAY_MS = 86_400_000;
+const CONNECTIONS = 6;
+
+/** The request for which the running code works. */
+const requests = new AsyncLocalStorage<Invocation>();
 
 type Env = { readonly MEMBER: MemberNamespace };
 type Method = (...values: unknown[]) => Promise<unknown>;
@@ -45,7 +50,7 @@ export class SlowSite {
   gatewayMs = ROUND_TRIP_MS;
   /** The time until an object that has left memory gets its calls. */
   startMs = 0;
-  /** The request to which the calls of gateways belong. Null: each has one of its own. */
+  /** The request of the calls that gateways make outside {@link request}. Null: one for each. */
   invocation: Invocation | null = null;
   /** The calls that have reached objects. */
   readonly calls: { object: string; method: string; values: unknown[] }[] = [];
@@ -71,7 +76,14 @@ export class SlowSite {
     this.#conditions = { ...DEFAULTS, syncMs: 25, ...conditions };
     const own = { EDGETCD_FEATURE_DELAY: '0', ...variables };
     this.site = new Site((globals) => this.#slowed(release, globals), members, own);
-    this.site.clock.lateMsMax = 0;
+    const { clock } = this.site;
+    clock.lateMsMax = 0;
+    // As on the platform, a timer belongs to the request that has set it.
+    const after = clock.after.bind(clock);
+    clock.after = (ms, callback) => {
+      const request = requests.getStore();
+      return after(ms, request ? () => requests.run(request, callback) : callback);
+    };
   }
 
   static async run<T>(
@@ -125,6 +137,11 @@ export class SlowSite {
 
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => this.site.clock.after(ms, resolve));
+  }
+
+  /** Runs one request of a Worker. All gateways that it calls share its six connections. */
+  request<T>(work: () => T): T {
+    return requests.run(new Invocation(null, 1, CONNECTIONS), work);
   }
 
   /** Makes one call at a time. @returns the longest time between two replies */
@@ -241,14 +258,22 @@ export class SlowSite {
         },
       });
     }
-    const fetch = (request: Request, env: Env, context: { isolate?: object }) => {
-      const gateway = context.isolate ?? this;
-      const own = this.#gateways.get(gateway) ?? this.#distant(env, null);
-      this.#gateways.set(gateway, own);
-      return worker.default.fetch(request, own, context);
-    };
-    const module = { default: { ...worker.default, fetch }, EtcdMember } as unknown as WorkerModule;
+    const module = { default: this.#slowedGateway(worker), EtcdMember } as unknown as WorkerModule;
     return module;
+  }
+
+  /** Calls whose options have the same `isolate` reach the same gateway. */
+  #slowedGateway({ default: gateway }: WorkerModule): WorkerModule['default'] {
+    const envOf = (env: object, { isolate = this }: { isolate?: object } = {}) => {
+      const own = this.#gateways.get(isolate) ?? this.#distant(env as Env, null);
+      this.#gateways.set(isolate, own);
+      return own;
+    };
+    return {
+      ...gateway,
+      fetch: (request, env, options) => gateway.fetch(request, envOf(env, options), options),
+      binding: (env, options) => gateway.binding(envOf(env, options), options),
+    };
   }
 
   #gateOf(ctx: DurableObjectState): OutputGate {
@@ -302,7 +327,8 @@ export class SlowSite {
       created: () => {},
       durable: () => gate?.durable ?? null,
       roundTripMs: () => roundTripMs,
-      invocation: () => (gate ? null : this.invocation) ?? new Invocation(null),
+      invocation: () =>
+        (gate ? null : (requests.getStore() ?? this.invocation)) ?? new Invocation(null),
       arrives: (object) => {
         const error = this.refuse(object);
         if (error) throw error;
