@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import type { Etcd } from '../src/client/index.ts';
 import { acceptance } from './compare/accepted.ts';
 import { type Bill, judge, type Run, SEEDS } from './compare/judge.ts';
-import { drawScenario, PLAIN, shrinkSteps } from './compare/scenario.ts';
+import { counts, Results } from './compare/results.ts';
+import { SAMPLE } from './compare/sample.ts';
+import { CHOICES, drawScenario, PLAIN, type Scenario, shrinkSteps } from './compare/scenario.ts';
 import { WORKLOADS } from './compare/workloads.ts';
 
 const BILL: Bill = { requests: 100, 'rows read': 100, 'rows written': 100, 'awake ms': 10_000 };
@@ -21,6 +24,13 @@ function verdict(earlier: readonly Run[], later: readonly Run[]) {
 const requests = (...counts: number[]) => counts.map((requests) => run([100], { requests }));
 const rows = (count: number) => [run([100], { 'rows written': count })];
 const [served, failed] = [run([100, 100]), run([100, null])];
+const serving = (count: number, requests: number) =>
+  run(
+    Array.from({ length: 100 }, (_, i) => (i < count ? 50 : null)),
+    { requests },
+  );
+const beside = (own: Run, ms: number | null) => [{ ...own, bystander: run([ms]).outcomes }];
+const wrong = { ...served, wrong: ['two holders'] };
 
 describe('the judge', () => {
   it.each<[string, Run[], Run[], string[]]>([
@@ -50,8 +60,30 @@ describe('the judge', () => {
       [run([100, null], { requests: 200 })],
       ['requests'],
     ],
+    [
+      'failures with half of the seeds, but not the next two',
+      [served],
+      [failed, served, served, served, failed, failed],
+      ['failed calls'],
+    ],
+    ['a huge bill for a few more calls', [serving(90, 100)], [serving(100, 10_000)], ['requests']],
+    ['a wrong result', [served], [wrong, served], ['wrong results']],
+    ['a wrong result in both', [wrong], [wrong], ['wrong results']],
+    ['a wrong result that is mended', [wrong], [served], []],
+    ['a slow bystander', beside(run([9_000]), 50), beside(run([9_000]), 500), ['bystander ms']],
+    [
+      'a bystander that pays for the crowd',
+      beside(serving(50, 100), 50),
+      beside(serving(100, 100), null),
+      ['bystander failures'],
+    ],
   ])('%s', async (_, earlier, later, worse) => {
     expect((await verdict(earlier, later)).worse).toEqual(worse);
+  });
+
+  it.each([0, 1, 5])('excuses no bill because run %i alone serves more calls', async (at) => {
+    const earlier = Array<Run>(SEEDS).fill(serving(100, 100)).with(at, serving(80, 100));
+    expect((await verdict(earlier, [serving(100, 200)])).worse).toEqual(['requests']);
   });
 
   it('runs further seeds only to confirm a difference', async () => {
@@ -80,16 +112,87 @@ it('accepts more rows read only while they add little to the bill', () => {
   expect([0.01, 0.1].map(accepts)).toEqual([true, false]);
 });
 
-describe('the scenarios', () => {
-  const scenarios = Array.from({ length: 500 }, (_, seed) => drawScenario(seed));
-
-  it('have every workload and fault, and vary every condition', () => {
-    const valuesOf = (name: string) => new Set(scenarios.map((each) => Reflect.get(each, name)));
-    expect(valuesOf('workload')).toEqual(new Set(Object.keys(WORKLOADS)));
-    expect(valuesOf('fault').size).toBe(5);
-    expect(Object.keys(PLAIN).filter((name) => valuesOf(name).size < 2)).toEqual([]);
+describe('the results', () => {
+  it.each([
+    [0, 1],
+    [1, 0],
+    [2, 0],
+    [3, 1],
+  ])('allow a count of %i only if the outcomes explain it', async (version, wrong) => {
+    const results = new Results();
+    for (const hasWritten of [true, false]) await results.record('a', '', async () => hasWritten);
+    for (const outcome of ['none', 'unknown']) {
+      await results.record('a', '', () => Promise.reject({ outcome })).catch(() => {});
+    }
+    const page = async () => ({ kvs: [{ key: 'a', version }], cursor: null });
+    const etcd = { namespace: () => ({ getAll: () => ({ limit: () => ({ page }) }) }) };
+    await counts('', (kv) => kv.version)(etcd as unknown as Etcd, results);
+    expect(results.wrong).toHaveLength(wrong);
   });
 
+  it.each([
+    ['the next holder', false, 6, 0],
+    ['a second holder', true, 6, 1],
+    ['a holder with an older token', false, 4, 1],
+  ])('judge %s of a lock', (_, isStillHeld, token, wrong) => {
+    const results = new Results();
+    let isHeld = true;
+    results.acquired('a', 5, () => isHeld);
+    isHeld = isStillHeld;
+    results.acquired('a', token, () => true);
+    expect(results.wrong).toHaveLength(wrong);
+  });
+
+  it('are checked by every workload', () => {
+    const unchecked = Object.entries(WORKLOADS).filter(
+      ([, { check, run }]) => !check && !/results\.|workAlone/.test(`${run}`),
+    );
+    expect(unchecked).toEqual([]);
+  });
+});
+
+describe.each([
+  ['the fixed sample', SAMPLE],
+  ['a hunt', Array.from({ length: 500 }, (_, seed) => drawScenario(seed))],
+])('%s', (_, scenarios) => {
+  const valuesOf = (name: string) => new Set(scenarios.map((each) => Reflect.get(each, name)));
+
+  it.each(Object.entries({ workload: Object.keys(WORKLOADS), ...CHOICES }))(
+    'has each %s',
+    (name, all) => {
+      expect(valuesOf(name)).toEqual(new Set<unknown>(all));
+    },
+  );
+
+  /** The lowest value of each range. The type demands the ranges of a new condition. */
+  const RANGES: Record<
+    Exclude<keyof Scenario, keyof typeof CHOICES | 'seed' | 'workload'>,
+    number[]
+  > = {
+    calls: [1, 2, 50, 400],
+    parallel: [1, 2, 6, 7, 50, 500],
+    perSecond: [0, 0.01, 1, 8],
+    loops: [0, 2],
+    keys: [1, 2, 100],
+    stored: [0, 10, 100, 1_000],
+    valueBytes: [10, 100, 1_000, 50_000],
+    patienceMs: [0, 10_000, 60_000],
+    responseMs: [0, 100, 3_000],
+    gatewayMs: [2, 60],
+    peerMs: [2, 50],
+    writeMs: [5, 30],
+    startMs: [0, 20, 500],
+    faultAt: [0, 0.1],
+    faultMs: [0, 500, 10_000],
+  };
+
+  it.each(Object.entries(RANGES))('has each range of %s', (name, lows) => {
+    const found = [...valuesOf(name)].map((value) => lows.findLast((low) => low <= Number(value)));
+    expect(lows.filter((low) => !found.includes(low))).toEqual([]);
+  });
+});
+
+describe('the scenarios', () => {
   it('shrink to the conditions that matter', async () => {
     const large = { ...drawScenario(1), calls: 400, stored: 5_000, cluster: 'named' } as const;
     const steps = await shrinkSteps(large, async (it) => it.calls > 30 && it.cluster === 'named');

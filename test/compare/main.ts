@@ -1,12 +1,14 @@
 import { parseArgs } from 'node:util';
+import { must } from '../../src/shared/lib/assert.ts';
 import { messageOf } from '../../src/shared/lib/error.ts';
 import { LAST_RELEASE } from '../upgrade/release.ts';
 import { type Accepted, acceptance } from './accepted.ts';
-import { FIGURES, isWorse, type Pair, SEEDS, samplesOf } from './judge.ts';
+import { FIGURES, isWorse, type Pair, SEEDS } from './judge.ts';
 import type { Finding, Part, Sides } from './part.ts';
 import { programs, report, runner } from './programs.ts';
 import { loadRelease } from './release.ts';
-import { PLAIN, type Scenario } from './scenario.ts';
+import { SAMPLE } from './sample.ts';
+import { CHOICES, drawScenario, PLAIN, type Scenario } from './scenario.ts';
 import { scripts } from './scripts.ts';
 import { WORKLOADS, type WorkloadName } from './workloads.ts';
 
@@ -14,8 +16,10 @@ const USAGE = `npm run compare -- [FLAGS]
 
   --earlier RELEASE  a commit or the directory of a checkout; the last release by default
   --later RELEASE    the same; this checkout by default
-  --scenarios N      how many to draw; 60 by default
+  --scenarios N      how many to draw; ${SAMPLE.length} by default
   --seed N           the seed of the first one; 1 by default
+  --sample           takes the programs from the fixed sample, whose seeds are 1 to ${SAMPLE.length};
+                     the default without --scenarios, --seed and --workload
   --part NAME        only programs, or only scripts
   --workload NAME    only programs of this workload
   --no-shrink        prints the findings as they were drawn
@@ -29,8 +33,9 @@ function readOptions() {
     options: {
       earlier: { type: 'string', default: LAST_RELEASE },
       later: { type: 'string', default: 'checkout' },
-      scenarios: { type: 'string', default: '60' },
-      seed: { type: 'string', default: '1' },
+      scenarios: { type: 'string' },
+      seed: { type: 'string' },
+      sample: { type: 'boolean' },
       part: { type: 'string' },
       workload: { type: 'string' },
       scenario: { type: 'string' },
@@ -39,11 +44,18 @@ function readOptions() {
       help: { type: 'boolean' },
     },
   });
-  const [seed, scenarios] = [Number(values.seed), Number(values.scenarios)];
+  const isSample = values.sample ?? !(values.scenarios ?? values.seed ?? values.workload);
+  const seed = Number(values.seed ?? 1);
+  const scenarios = Number(values.scenarios ?? SAMPLE.length - (isSample ? seed - 1 : 0));
   if (!Number.isInteger(seed)) throw new Error('--seed must be a whole number');
   if (!Number.isInteger(scenarios) || scenarios < 1) throw new Error('--scenarios is at least 1');
   const workload = values.workload === undefined ? undefined : workloadOf(values.workload);
-  const PARTS: readonly Part[] = [programs(workload), scripts];
+  if (isSample && (workload || seed < 1 || seed + scenarios - 1 > SAMPLE.length)) {
+    throw new Error(`--sample has the seeds 1 to ${SAMPLE.length}, and takes no --workload`);
+  }
+  const programOf = (seed: number) =>
+    isSample ? must(SAMPLE[seed - 1], 'a scenario') : drawScenario(seed, workload);
+  const PARTS: readonly Part[] = [programs(programOf), scripts];
   const only = values.part ?? (workload && 'programs');
   const parts = PARTS.filter(({ name }) => name === (only ?? name));
   if (parts.length === 0) throw new Error(`there is no part ${only}`);
@@ -61,6 +73,10 @@ function scenarioOf(text: string): Scenario {
   const { seed = 1, workload, ...conditions } = JSON.parse(text);
   const unknown = Object.keys(conditions).find((name) => !Object.hasOwn(PLAIN, name));
   if (unknown) throw new Error(`${unknown} is none of ${Object.keys(PLAIN).join(', ')}`);
+  for (const [name, choices] of Object.entries<readonly unknown[]>(CHOICES)) {
+    const isKnown = !(name in conditions) || choices.includes(conditions[name]);
+    if (!isKnown) throw new Error(`${name} must be one of ${choices.join(', ')}`);
+  }
   return { seed, workload: workloadOf(workload), ...PLAIN, ...conditions };
 }
 
@@ -68,7 +84,7 @@ function scenarioOf(text: string): Scenario {
 async function showScenario(scenario: Scenario, sides: Sides): Promise<boolean> {
   const pairs: Pair[] = [];
   while (pairs.length < SEEDS) pairs.push(await runner(scenario, sides)(pairs.length + 1));
-  const worse = FIGURES.filter((figure) => isWorse(figure, samplesOf(pairs, figure)));
+  const worse = FIGURES.filter((figure) => isWorse(figure, pairs));
   console.log(`${report(scenario, sides, pairs)}\nworse: ${worse.join(', ') || 'nothing'}`);
   return worse.length === 0;
 }

@@ -4,15 +4,14 @@ import { acceptance } from './accepted.ts';
 import { FIGURES, type Figure, judge, median, type Pair, SEEDS, samplesOf } from './judge.ts';
 import type { Finding, Part, Sides } from './part.ts';
 import { runScenario } from './run.ts';
-import { describeScenario, drawScenario, type Scenario, shrinkSteps } from './scenario.ts';
-import type { WorkloadName } from './workloads.ts';
+import { describeScenario, type Scenario, shrinkSteps } from './scenario.ts';
 
-/** Programs that use the client. @param workload the only one to draw */
-export function programs(workload?: WorkloadName): Part {
+/** Programs that use the client. */
+export function programs(scenarioOf: (seed: number) => Scenario): Part {
   return {
     name: 'programs',
     share: 1,
-    compare: (seed, sides) => compareScenario(drawScenario(seed, workload), sides),
+    compare: (seed, sides) => compareScenario(scenarioOf(seed), sides),
   };
 }
 
@@ -23,7 +22,7 @@ export async function compareScenario(scenario: Scenario, sides: Sides): Promise
   const { worse, pairs } = await judge(
     runner(scenario, sides),
     FIGURES,
-    (worse, pairs) => pairs.length >= 2 && worse.every((figure) => isAccepted(figure, pairs)),
+    (suspects, pairs) => pairs.length >= 2 && suspects.every((figure) => isAccepted(figure, pairs)),
   );
   return worse.map((figure) => findingOf(scenario, sides, figure, pairs));
 }
@@ -87,7 +86,7 @@ function findingOf(
   return finding;
 }
 
-/** The scenario, each figure with its range over the seeds, and the errors of the first seed. */
+/** The scenario, each figure with its range over the seeds, and the first errors. */
 export function report(scenario: Scenario, sides: Sides, pairs: readonly Pair[]): string {
   const range = (values: readonly number[]) => {
     const [low, high] = [Math.min(...values), Math.max(...values)].map(Math.round);
@@ -98,7 +97,12 @@ export function report(scenario: Scenario, sides: Sides, pairs: readonly Pair[])
     return [figure, range(earlier), range(later)];
   });
   const errors = (['earlier', 'later'] as const).flatMap((side) => {
-    const all = pairs[0]?.[side].outcomes.flatMap((each) => ('error' in each ? each.error : []));
+    const runs = pairs.map((pair) => pair[side]);
+    const outcomes = runs.flatMap(({ outcomes, bystander = [] }) => [...bystander, ...outcomes]);
+    const all = [
+      ...runs.flatMap(({ wrong = [] }) => wrong),
+      ...outcomes.flatMap((each) => ('error' in each ? each.error : [])),
+    ];
     return [...new Set(all)].slice(0, 3).map((error) => `${sides[side].name}: ${error}`);
   });
   const table = renderRows([['', sides.earlier.name, sides.later.name], ...rows]);

@@ -1,14 +1,39 @@
 import { type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
 import { WORKLOADS, type WorkloadName } from './workloads.ts';
 
+/** The conditions that have only a few values. */
+export const CHOICES = {
+  /** What each request has of its own: nothing, a client, or a client in a new isolate. */
+  own: ['nothing', 'client', 'isolate'],
+  /** The app is a Worker with the gateway inside or a service binding, or a server with 3 URLs. */
+  path: ['service', 'embedded', 'endpoints'],
+  /** Only a binding can have a role, so a client of endpoints always uses the password. */
+  credential: ['role', 'password'],
+  /** A further client makes a call now and then: one of the workload, or a put and a get. */
+  bystander: ['none', 'same key', 'other key'],
+  /** A further client keeps this open during the calls, and through six deploys after them. */
+  stream: ['none', 'watch', 'observer'],
+  members: [1, 3],
+  cluster: ['default', 'named'],
+  /** The objects have left memory. Otherwise one call, which does not count, has started them. */
+  isCold: [false, true],
+  fault: ['none', 'crashed holder', 'lost response', 'stall', 'deploy', 'dead endpoint'],
+} as const;
+
+type Choices = { readonly [Name in keyof typeof CHOICES]: (typeof CHOICES)[Name][number] };
+
 /** What a program does, and under which conditions. It is the same for both releases. */
-export interface Scenario {
+export interface Scenario extends Choices {
   /** Decides when the calls begin, and which keys they use. */
   readonly seed: number;
   readonly workload: WorkloadName;
   readonly calls: number;
-  /** The mean rate of the calls. null: they all begin at once. */
+  /** How many of them one request makes at once. */
+  readonly parallel: number;
+  /** The mean rate of the requests. null: they all begin at once. */
   readonly perSecond: number | null;
+  /** Unless 0, so many loops share the requests. Each awaits one, and then pauses by the rate. */
+  readonly loops: number;
   /** The number of keys, locks or elections over which the calls spread. */
   readonly keys: number;
   /** The number of keys that the store has before the first call. */
@@ -16,12 +41,8 @@ export interface Scenario {
   readonly valueBytes: number;
   /** The timeout of a wait for a lock or an election; 0: none. */
   readonly patienceMs: number;
-  /** What each call has of its own: nothing, a client, or a client in a new isolate. */
-  readonly own: 'nothing' | 'client' | 'isolate';
-  readonly members: 1 | 3;
-  readonly cluster: 'default' | 'named';
-  /** The objects have left memory. Otherwise one call, which does not count, has started them. */
-  readonly isCold: boolean;
+  /** The time that each response with keys takes to arrive, as a large one does on a slow link. */
+  readonly responseMs: number;
   /** The round trips from a gateway to the objects, and between two objects. */
   readonly gatewayMs: number;
   readonly peerMs: number;
@@ -29,8 +50,7 @@ export interface Scenario {
   readonly writeMs: number;
   /** The time that an object takes to start. */
   readonly startMs: number;
-  readonly fault: 'none' | 'crashed holder' | 'lost response' | 'stall' | 'deploy';
-  /** The share of the calls that begin before the fault. */
+  /** The share of the requests that begin before the fault. */
   readonly faultAt: number;
   /** The time of a stall, of the outage that begins with a lost response, or a holder's TTL. */
   readonly faultMs: number;
@@ -39,13 +59,20 @@ export interface Scenario {
 /** The simplest value of each condition. */
 export const PLAIN: Omit<Scenario, 'seed' | 'workload'> = {
   fault: 'none',
+  stream: 'none',
+  bystander: 'none',
   calls: 1,
+  parallel: 1,
+  loops: 0,
   stored: 0,
   perSecond: 1,
   keys: 1,
   valueBytes: 10,
   patienceMs: 0,
   own: 'nothing',
+  path: 'service',
+  credential: 'role',
+  responseMs: 0,
   members: 1,
   cluster: 'default',
   isCold: false,
@@ -64,43 +91,47 @@ const CALLS_AFTER_CRASH_MAX = 600;
 /** Calls that compete have more ways to go wrong, so their workloads are drawn more often. */
 const COMPETING_WEIGHT = 4;
 
+/** Calls of one request that wait for each other take long in every release. */
+const PARALLEL_COMPETING_MAX = 30;
+export const PARALLEL_MAX = 500;
+
+function diceOf(prng: Prng) {
+  return {
+    oneOf: <const T>(...choices: T[]) => choices[Math.floor(prng.next() * choices.length)] as T,
+    between: (low: number, high: number) => Math.round(low * (high / low) ** prng.next()),
+    isRare: () => prng.next() < 0.1,
+  };
+}
+
 /** @param only the workload, instead of one that the seed chooses */
 export function drawScenario(seed: number, only?: WorkloadName): Scenario {
   const prng = seededPrng(seed);
-  const oneOf = <const T>(...choices: T[]) =>
-    choices[Math.floor(prng.next() * choices.length)] as T;
-  const between = (low: number, high: number) => Math.round(low * (high / low) ** prng.next());
+  const { oneOf, between, isRare } = diceOf(prng);
   const drawn = drawWorkload(prng);
   const workload = only ?? drawn;
-  const { ranges, holds, competes } = WORKLOADS[workload];
-  const isRare = () => prng.next() < 0.1;
-  const { calls, perSecond } = oneOf<Pick<Scenario, 'calls' | 'perSecond'>>(
-    { calls: oneOf(1, 1, 3), perSecond: 0.03 },
-    { calls: between(4, 15), perSecond: between(1, 5) },
-    { calls: competes || isRare() ? between(50, 400) : between(8, 40), perSecond: between(8, 50) },
-    { calls: isRare() ? between(200, 1_000) : between(2, 60), perSecond: null },
-  );
+  const { ranges, holds } = WORKLOADS[workload];
+  const load = drawLoad(prng, workload);
+  const clients = drawClients(prng, load);
+  const { calls, perSecond, keys } = load;
   const stored = ranges ? between(100, 500) * oneOf(1, 10) : oneOf(0, 10, 100);
   const bytesMax = isRare() ? 10 * BYTES_MAX : BYTES_MAX;
   const valueBytes = oneOf(10, 100, between(100, 10_000), between(1_000, 300_000));
-  const keys = oneOf(1, 1, between(2, 300));
   const fault = oneOf<Scenario['fault']>(
     ...(['none', 'none', 'none', 'lost response', 'stall', 'deploy'] as const),
     ...(holds ? (['crashed holder', 'crashed holder', 'crashed holder'] as const) : []),
+    ...(clients.path === 'endpoints' ? (['dead endpoint'] as const) : []),
   );
   const outageMs = oneOf(0, between(1_000, 9_000));
   const isFar = prng.next() < 0.3;
   const scenario: Scenario = {
     seed,
     workload,
-    calls: perSecond && perSecond >= 1 ? Math.min(calls, SECONDS_MAX * perSecond) : calls,
-    perSecond,
-    keys,
+    ...load,
+    ...clients,
     stored,
     valueBytes: Math.min(valueBytes, Math.floor(bytesMax / (calls + stored + keys))),
     patienceMs: holds ? oneOf(0, 10_000, 60_000, 60_000) : 0,
-    own: oneOf('nothing', 'nothing', 'client', 'isolate'),
-    members: oneOf(1, 1, 3),
+    members: load.parallel > 1 ? oneOf(1, 3) : oneOf(1, 1, 3),
     cluster: oneOf('default', 'default', 'named'),
     isCold: oneOf(false, true),
     gatewayMs: isFar ? between(60, 300) : between(2, 30),
@@ -114,9 +145,54 @@ export function drawScenario(seed: number, only?: WorkloadName): Scenario {
   if (fault !== 'crashed holder') return scenario;
   // A steady load goes on after the holder's time, when the queue begins to move again.
   const faultMs = 1_000 * between(5, 30);
-  if (!perSecond || calls < 50) return { ...scenario, faultMs };
+  const isSteady = perSecond && calls >= 50 && load.parallel === 1 && load.loops === 0;
+  if (!isSteady) return { ...scenario, faultMs };
   const outlasting = Math.min(CALLS_AFTER_CRASH_MAX, Math.round(perSecond * (faultMs / 1_000 + 6)));
   return { ...scenario, faultMs, faultAt: 0, calls: outlasting };
+}
+
+type Load = Pick<Scenario, 'calls' | 'parallel' | 'perSecond' | 'loops' | 'keys'>;
+
+function drawLoad(prng: Prng, workload: WorkloadName): Load {
+  const { oneOf, between, isRare } = diceOf(prng);
+  const { competes, holds } = WORKLOADS[workload];
+  const rate = between(8, 50);
+  const steady = competes || isRare() ? between(50, 400) : between(8, 40);
+  const together = (parallel: number) => ({
+    calls: parallel * (parallel > 50 ? 1 : between(1, 4)),
+    parallel,
+    perSecond: 1,
+    keys: oneOf(1, parallel, parallel),
+  });
+  const most = competes || holds ? PARALLEL_COMPETING_MAX : PARALLEL_MAX;
+  const shape = oneOf<Partial<Load> & Pick<Load, 'calls' | 'perSecond'>>(
+    { calls: oneOf(1, 1, 3), perSecond: 0.03 },
+    { calls: between(4, 15), perSecond: between(1, 5) },
+    { calls: Math.min(steady, SECONDS_MAX * rate), perSecond: rate },
+    { calls: isRare() ? between(200, 1_000) : between(2, 60), perSecond: null },
+    { calls: Math.ceil(steady / 2), perSecond: rate, loops: between(2, 8) },
+    together(between(2, 12)),
+    together(isRare() ? most : between(6, most)),
+  );
+  return { parallel: 1, loops: 0, keys: oneOf(1, 1, between(2, 300)), ...shape };
+}
+
+function drawClients(prng: Prng, { calls, loops }: Load) {
+  const { oneOf, between, isRare } = diceOf(prng);
+  const path = oneOf(...CHOICES.path);
+  // Many slow calls in a row would keep the members awake for minutes.
+  const isSlow = calls <= 40 && prng.next() < 0.25;
+  return {
+    path,
+    credential: path === 'endpoints' ? 'password' : oneOf('role', 'role', 'password'),
+    own:
+      loops > 0
+        ? oneOf('nothing', 'nothing', 'client')
+        : oneOf('client', 'nothing', ...CHOICES.own),
+    bystander: oneOf(calls < 20 ? 'none' : 'same key', ...CHOICES.bystander),
+    stream: isRare() ? oneOf('watch', 'observer') : 'none',
+    responseMs: isSlow ? oneOf(between(100, 3_000), between(3_000, 4_500)) : 0,
+  } satisfies Partial<Scenario>;
 }
 
 function drawWorkload(prng: Prng): WorkloadName {
@@ -155,7 +231,8 @@ export async function shrinkSteps(
 function simplifications(scenario: Scenario, name: keyof typeof PLAIN): Scenario[] {
   const [value, plain] = [scenario[name], PLAIN[name]];
   if (value === plain) return [];
-  const isSize = (name === 'calls' || name === 'stored') && scenario[name] > 3;
+  const isSize =
+    (name === 'calls' || name === 'parallel' || name === 'stored') && scenario[name] > 3;
   const values = isSize ? [plain, Math.ceil(scenario[name] / 2)] : [plain];
   return values.map((each) => ({ ...scenario, [name]: each }));
 }

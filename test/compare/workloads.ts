@@ -1,6 +1,7 @@
-import type { Etcd, Lease } from '../../src/client/index.ts';
+import type { Etcd, Lease, Lock } from '../../src/client/index.ts';
 import { assert } from '../../src/shared/lib/assert.ts';
 import type { Client } from './release.ts';
+import { type Check, counts, leavesNone, type Results } from './results.ts';
 
 /** What one call of a program works with. */
 export interface Call {
@@ -14,12 +15,21 @@ export interface Call {
   readonly value: string;
   /** The limits of a wait for a lock or an election. */
   readonly patience: { readonly timeoutMs: number };
+  /** The numbers of keys below {@link STORED} and {@link KEYS} before the first call. */
+  readonly stored: number;
+  readonly keys: number;
+  readonly results: Results;
   sleep(ms: number): Promise<void>;
 }
 
 export interface Workload {
-  /** One call of the program, which may be several of the client. It throws if it fails. */
+  /**
+   * One call of the program, which may be several of the client. It throws if it fails.
+   * @returns false if it has rightly changed nothing
+   */
   run(call: Call): PromiseLike<unknown>;
+  /** Checks the store after all calls. Without it, the calls check their own results. */
+  readonly check?: Check;
   /** Takes what the calls wait for. @returns its lease, whose holder then crashes */
   holds?(call: Call, ttlSeconds: number): Promise<Lease>;
   /** It reads ranges of the stored keys, so their number matters. */
@@ -34,56 +44,104 @@ export const KEYS = 'keys/';
 
 const WORK_MS = 5;
 
-const holdsLock = async ({ etcd, key }: Call, ttlSeconds: number) =>
-  (await etcd.lock(`lock/${key}`).ttl(ttlSeconds).acquire()).lease;
+async function holdsLock({ etcd, key, results }: Call, ttlSeconds: number): Promise<Lease> {
+  const untilMs = Date.now() + 1_000 * ttlSeconds;
+  const lock = await etcd.lock(`lock/${key}`).ttl(ttlSeconds).acquire();
+  results.acquired(key, lock.fencingToken, () => Date.now() < untilMs);
+  return lock.lease;
+}
+
+/** Works for a moment as the only holder of a lock or a leadership. */
+async function workAlone(call: Call, lock: Pick<Lock, 'fencingToken' | 'signal'>): Promise<void> {
+  let isWorking = true;
+  call.results.acquired(call.key, lock.fencingToken, () => isWorking && !lock.signal.aborted);
+  await call.sleep(WORK_MS);
+  isWorking = false;
+}
+
+const reads = (read: (call: Call) => PromiseLike<string | null | undefined>): Workload => ({
+  run: async (call) =>
+    call.results.expect((await read(call)) === call.value, 'a read has the value'),
+});
+
+const countsWrites = counts('', (kv) => kv.version - 1);
+const sums = (prefix: string) => counts(prefix, (kv) => kv.number());
+/** Each second has two tokens, and they are numbered. */
+const nextToken = (last: number) => {
+  const tokens = Math.max(last, 2 * Math.floor(Date.now() / 1_000));
+  return tokens < 2 * Math.ceil(Date.now() / 1_000) ? tokens + 1 : undefined;
+};
 
 /** The methods of the client, and the recipes of docs/guide. */
 const workloads = {
-  get: {
-    run: async ({ etcd, key, value }) => assert((await etcd.get(key)) === value, 'the value'),
-  },
-  put: { run: ({ etcd, key, value }) => etcd.put(key, value) },
+  get: reads(({ etcd, key }) => etcd.get(key)),
+  put: { check: countsWrites, run: ({ etcd, key, value }) => etcd.put(key, value) },
   'get-and-put': {
+    check: countsWrites,
     run: async ({ etcd, key }) => etcd.put(key, (await etcd.get(key)) ?? ''),
   },
-  'bounded-get': { run: ({ etcd, key }) => etcd.get(key).options({ maxStalenessMs: 5_000 }) },
+  'bounded-get': reads(({ etcd, key }) => etcd.get(key).options({ maxStalenessMs: 5_000 })),
+  'reading-transaction': reads(async ({ etcd, key }) => {
+    const txn = etcd.txn().then(etcd.get(key), etcd.getAll().prefix(STORED).limit(5));
+    const [first] = (await txn.commit()).results;
+    return first?.type === 'range' ? first.kvs[0]?.string() : null;
+  }),
   'compare-and-swap': {
-    async run({ etcd, key, value }) {
+    check: countsWrites,
+    async run({ etcd, key, value, results }) {
       const revision = (await etcd.get(key).kv())?.modRevision ?? 0;
       const swap = etcd.if(key, 'Mod', '==', revision).then(etcd.put(key).value(value));
-      await swap.else(etcd.get(key)).commit();
+      const { succeeded } = await swap.else(etcd.get(key)).commit();
+      if (succeeded) results.once(`a swap of ${key} at ${revision}`);
+      return succeeded;
     },
   },
   'put-and-delete': {
-    async run({ etcd, id, value }) {
+    async run({ etcd, id, value, results }) {
       await etcd
         .txn()
         .then(...['a', 'b', 'c'].map((name) => etcd.put(`${id}/${name}`).value(value)))
         .commit();
-      await etcd.delete().prefix(`${id}/`);
+      const { deleted } = await etcd.delete().prefix(`${id}/`);
+      results.expect(deleted === 3, 'a deletion finds its three keys');
     },
   },
   update: {
     competes: true,
-    run: ({ etcd, key, id, value }) => etcd.update(key, (kv) => `${kv?.version} ${id} ${value}`),
+    check: counts('', (kv) => Number.parseInt(kv.string(), 10) || 0),
+    run: ({ etcd, key, id, value }) =>
+      etcd.update(
+        key,
+        (kv) => `${(Number.parseInt(kv?.string() ?? '', 10) || 0) + 1} ${id} ${value}`,
+      ),
   },
   'token-bucket': {
     competes: true,
+    check: counts('buckets/', (kv) => kv.version),
     // Most calls find the bucket of this second empty, and write nothing.
-    run: ({ etcd, key }) =>
-      etcd.update(`buckets/${key}`, (kv) => {
-        const tokens = Math.max(kv?.number() ?? 0, 2 * Math.floor(Date.now() / 1_000));
-        return tokens < 2 * Math.ceil(Date.now() / 1_000) ? tokens + 1 : undefined;
-      }),
+    async run({ etcd, key, results }) {
+      let token: number | undefined;
+      await etcd.update(`buckets/${key}`, (kv) => {
+        token = nextToken(kv?.number() ?? 0);
+        return token;
+      });
+      if (token) results.once(`the token ${token} of ${key}`);
+      return token !== undefined;
+    },
   },
   cart: {
+    check: sums('carts/'),
     run: ({ etcd, key }) =>
       etcd.update(`carts/${key}`, (kv) => `${(kv?.number() ?? 0) + 1}`, { ttl: 3_600 }),
   },
   'rate-limit': {
-    run: ({ etcd, key }) => etcd.increment(`rate/${key}`, 1, { ttl: 10, ensureTtl: true }),
+    async run({ etcd, key, results }) {
+      const { value } = await etcd.increment(`rate/${key}`, 1, { ttl: 10, ensureTtl: true });
+      results.expect(value >= 1 && value <= results.begun(key), 'a call counts once');
+    },
   },
   order: {
+    check: sums('sold/'),
     run: ({ etcd, key, id, value }) =>
       etcd
         .txn()
@@ -91,55 +149,78 @@ const workloads = {
         .commit(),
   },
   session: {
-    async run({ etcd, id, value }) {
+    check: leavesNone('id'),
+    async run({ etcd, id, value, results }) {
       await etcd.put(id, value, { ttl: 900 });
-      assert((await etcd.get(id)) === value, 'the session');
+      results.expect((await etcd.get(id)) === value, 'a session has its value');
       await etcd.put(id).touch().ttl(20);
     },
   },
-  flags: { run: ({ etcd }) => etcd.view(KEYS, { maxStalenessMs: 10_000 }) },
+  flags: {
+    async run({ etcd, key, keys, value, results }) {
+      const view = await etcd.view(KEYS, { maxStalenessMs: 10_000 });
+      const flag = view.get(key.slice(KEYS.length))?.string();
+      results.expect(view.size === keys && flag === value, 'a view has all flags');
+    },
+  },
   'workers-kv': {
-    async run({ etcd, client, id, value }) {
+    async run({ etcd, client, id, value, results }) {
       const kv = new client.EtcdKV(etcd.namespace('kv/'));
       await kv.put(id, value, { expirationTtl: 3_600, metadata: { plan: 'pro' } });
-      assert((await kv.get(id)) === value, 'the value');
-      await kv.list({ limit: 10 });
+      results.expect((await kv.get(id)) === value, 'a read has the value');
+      const { keys } = await kv.list<{ plan: string }>({ limit: 10 });
+      results.expect(keys[0]?.metadata?.plan === 'pro', 'a list has the metadata');
     },
+  },
+  'kv-get': reads(({ etcd, client, key }) => new client.EtcdKV(etcd).get(key)),
+  'kv-delete': {
+    check: leavesNone('key'),
+    run: ({ etcd, client, key }) => new client.EtcdKV(etcd).delete(key),
   },
   pages: {
     ranges: true,
-    async run({ etcd }) {
-      const { cursor } = await etcd.getAll().prefix(STORED).limit(20).page();
-      await etcd.getAll().prefix(STORED).limit(20).page(cursor);
+    async run({ etcd, stored, results }) {
+      const first = await etcd.getAll().prefix(STORED).limit(20).page();
+      const second = await etcd.getAll().prefix(STORED).limit(20).page(first.cursor);
+      const { size } = new Set([...first.kvs, ...second.kvs].map(({ key }) => key));
+      results.expect(size === Math.min(stored, 40), 'two pages are full and do not overlap');
     },
   },
-  count: { ranges: true, run: ({ etcd }) => etcd.getAll().prefix(STORED).count() },
+  count: {
+    ranges: true,
+    run: async ({ etcd, stored, results }) =>
+      results.expect((await etcd.getAll().prefix(STORED).count()) === stored, 'all keys count'),
+  },
   queue: {
     ranges: true,
     competes: true,
-    async run({ etcd, id, value }) {
+    async run({ etcd, id, value, results }) {
       await etcd.put(STORED + id, value);
       const [job] = await etcd.getAll().prefix(STORED).sort('Create', 'Ascend').limit(1).kvs();
-      if (job) await etcd.delete().key(job.key);
+      results.expect(job !== undefined, 'the queue has a job for each call that has added one');
+      if (job && (await etcd.delete().key(job.key)).deleted) results.once(`the job ${job.key}`);
     },
   },
   'due-work': {
     ranges: true,
-    async run({ etcd }) {
+    async run({ etcd, results }) {
       const { kvs } = await etcd.getAll().prefix(STORED).limit(10).page();
       const txn = etcd.txn();
       for (const { key, modRevision } of kvs) txn.and(key, 'Mod', '==', modRevision);
-      await txn.then(...kvs.map(({ key }) => etcd.delete().key(key))).commit();
+      const deletions = kvs.map(({ key }) => etcd.delete().key(key));
+      const { succeeded } = await txn.then(...deletions).commit();
+      if (succeeded) for (const { key } of kvs) results.once(`the job ${key}`);
     },
   },
   lock: {
     competes: true,
     holds: holdsLock,
-    run: ({ etcd, key, patience, sleep }) =>
-      etcd.lock(`lock/${key}`).do(() => sleep(WORK_MS), patience),
+    run: (call) =>
+      call.etcd.lock(`lock/${call.key}`).do((lock) => workAlone(call, lock), call.patience),
   },
   'guarded-write': {
     holds: holdsLock,
+    check: countsWrites,
     run: ({ etcd, key, value, patience }) =>
       etcd.lock(`lock/${key}`).do(async ({ held }) => {
         const { succeeded } = await etcd.txn().and(held).then(etcd.put(key).value(value)).commit();
@@ -148,11 +229,13 @@ const workloads = {
   },
   'try-lock': {
     holds: holdsLock,
-    async run({ etcd, client, key }) {
+    async run(call) {
       try {
-        await (await etcd.lock(`lock/${key}`).tryAcquire()).release();
+        const lock = await call.etcd.lock(`lock/${call.key}`).tryAcquire();
+        await workAlone(call, lock);
+        await lock.release();
       } catch (error) {
-        if (!(error instanceof client.EtcdLockHeldError)) throw error;
+        if (!(error instanceof call.client.EtcdLockHeldError)) throw error;
       }
     },
   },
@@ -163,22 +246,33 @@ const workloads = {
       await lease.put(`election/${key}/${(await lease.grant()).toString(16)}`, 'crashed');
       return lease;
     },
-    async run({ etcd, key, id, patience }) {
+    async run(call) {
+      const { etcd, key, id, patience, results } = call;
       const election = etcd.election(`election/${key}`, 10);
       const campaign = await election.campaign(id, patience);
-      assert((await election.leader()).string() === id, 'the candidate leads');
+      await workAlone(call, campaign);
+      const leads = (await election.leader()).string() === id;
+      results.expect(
+        leads || campaign.signal.aborted,
+        'the winner leads, or knows that it may not',
+      );
+      assert(leads, 'the candidate leads');
       await campaign.resign();
     },
   },
   register: {
-    async run({ etcd, id, value, sleep }) {
+    check: leavesNone('id'),
+    async run({ etcd, id, value, sleep, results }) {
       const lease = etcd.lease(5);
       await lease.put(id, value);
       await sleep(2_000);
+      const isThere = (await etcd.get(id)) === value;
+      results.expect(isThere || lease.signal.aborted, 'a key lasts as long as its lease');
       await lease.revoke();
     },
   },
   presence: {
+    check: leavesNone('id'),
     async run({ etcd, id, sleep }) {
       const presence = await etcd.presence(id, 'here', { ttl: 10 });
       await sleep(2_000);
@@ -186,11 +280,13 @@ const workloads = {
     },
   },
   watch: {
-    async run({ etcd, id, value }) {
+    async run({ etcd, id, value, results }) {
       const watcher = await etcd.watch().key(id).create();
       try {
-        await etcd.put(id, value);
-        assert(!(await watcher[Symbol.asyncIterator]().next()).done, 'an event');
+        const { revision } = await etcd.put(id, value);
+        const { value: event } = await watcher[Symbol.asyncIterator]().next();
+        const isRight = !!event && event.revision === revision && event.kv.string() === value;
+        results.expect(isRight, 'a watch gets the event of the put');
       } finally {
         watcher.cancel();
       }
