@@ -9,6 +9,7 @@ import { build } from 'esbuild';
 import { workerBundle } from '../node/worker_bundle.mjs';
 import { buildConsole } from './build_console.mjs';
 import { buildProgram } from './build_program.mjs';
+import { buildRecords, RECORDS } from './build_records.mjs';
 import { buildTesting } from './build_testing.mjs';
 import { buildWorker } from './build_worker.mjs';
 import { writeDeclarations } from './declarations.mjs';
@@ -61,16 +62,17 @@ await build({
   target: 'es2022',
   outdir: join(dist, 'client', 'adapters'),
 });
+await buildRecords(dist);
 
 const declarations = join(dist, 'declarations');
-writeDeclarations([join(root, 'src', 'testing', 'index.ts'), ...adapters], declarations);
+writeDeclarations([join(root, 'src', 'testing', 'index.ts'), ...adapters, RECORDS], declarations);
 // Those of the client are the client's own, so that all exports have the same types.
 for (const name of ['index', 'api', 'clock', 'cluster']) {
   const file = `${name}.d.ts`;
   copyFileSync(join(declarations, 'testing', file), join(dist, 'testing', file));
 }
 // The adapters' declarations import the second one.
-for (const path of ['client/adapters', 'shared/records/second_key.d.ts']) {
+for (const path of ['client/adapters', 'shared/records/second_key.d.ts', 'client/records']) {
   cpSync(join(declarations, path), join(dist, path), { recursive: true });
 }
 rmSync(declarations, { recursive: true });

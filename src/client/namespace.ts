@@ -1,6 +1,7 @@
 import { must } from '../shared/lib/assert.ts';
 import { Election } from './election.ts';
 import type { Bytes, KeySpace, Value } from './key_space.ts';
+import { Attempts } from './kv/attempts.ts';
 import { DeleteBuilder } from './kv/delete.ts';
 import { Increment, type IncrementOptions } from './kv/increment.ts';
 import type { KeyValue } from './kv/key_value.ts';
@@ -13,7 +14,9 @@ import { type UpdateOptions, type Updater, update } from './kv/update.ts';
 import type { View, ViewOptions } from './kv/view.ts';
 import { Lease, type LeaseOptions } from './lease.ts';
 import type { LeaseId } from './lease_id.ts';
+import { nowMs, within } from './limits.ts';
 import { LockBuilder } from './lock.ts';
+import type { CallOptions } from './options.ts';
 import { Presence, type PresenceOptions } from './presence.ts';
 import type { PutResult } from './result.ts';
 import type { Calls } from './transport/calls.ts';
@@ -25,6 +28,14 @@ const mirrors = typeof EDGETCD_VIEWS === 'undefined' || EDGETCD_VIEWS ? Mirror :
 
 /** How long the leadership survives a leader that has crashed, in seconds. */
 const ELECTION_TTL_SECONDS = 30;
+
+interface Pace {
+  /** The options for a call that begins now, with the time that is left. */
+  left(): CallOptions;
+  readonly attempts: Attempts;
+  /** Awaits work that writes nothing, until the limits end. */
+  before<T>(work: Promise<T>): Promise<T>;
+}
 
 /** The keys with a prefix. The caller uses their names without the prefix. */
 export class Namespace {
@@ -89,6 +100,17 @@ export class Namespace {
    */
   update(key: Bytes, updater: Updater, options: UpdateOptions = {}): Promise<KeyValue | null> {
     return update(this.#calls, this.#space, key, updater, options);
+  }
+
+  /** @internal Lends the client's timeout, and the pauses of `update`, to `edgetcd/records`. */
+  pace(options: CallOptions): Pace {
+    const calls = this.#calls;
+    const limits = calls.limits(options);
+    return {
+      left: () => ({ signal: limits.signal, timeoutMs: Math.max(1, limits.deadlineMs - nowMs()) }),
+      attempts: new Attempts(calls, limits),
+      before: (work) => calls.before(within(work, limits)),
+    };
   }
 
   /** Deletes keys: `await etcd.delete().prefix('a/')`. */

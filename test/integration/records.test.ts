@@ -1,191 +1,490 @@
-import { transformSync } from 'esbuild';
-import { expect, it, onTestFinished } from 'vitest';
-import { Etcd } from '../../src/client/index.ts';
-import { intBetween, seededPrng } from '../../src/shared/lib/prng.ts';
-import { blocksOf, read } from '../manual/markdown.ts';
-import { builtModule } from '../support/testing/build.ts';
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { Code, type Etcd, type EtcdOptions, EtcdValueError } from '../../src/client/index.ts';
+import {
+  type Collection,
+  collection,
+  type Records,
+  records,
+} from '../../src/client/records/index.ts';
+import { INDEXES_MAX } from '../../src/shared/config/records.ts';
+import { read } from '../manual/markdown.ts';
+import { ALL_CASES } from '../support/cases.ts';
+import { runHere } from '../support/cli/run.ts';
+import { reindexAll } from '../support/client/records.ts';
+import { releaseOf, Site } from '../support/testing/site.ts';
+import { SlowSite } from '../support/testing/slow_site.ts';
 
-/** Runs the files of docs/guide/records.md. */
+/** `edgetcd/records`, rule by rule. records_model.test.ts combines them at random. */
 
-const { createCluster } = await builtModule();
+const release = await releaseOf();
 
-type Fields = Readonly<Record<string, string | number | undefined>>;
-interface Table {
-  readonly name: string;
-  indexKeys(record: Fields, id: string): string[];
+interface User {
+  email?: string;
+  town?: string;
+  visits?: number;
+  note?: string;
+  until?: number;
 }
-type Found = Fields & { readonly id: string };
+const bare = collection<User>('users').expiresAt((user) => user.until);
+const users = bare.unique('email', (user) => user.email).index('town', (user) => user.town);
+const ANN = { email: 'ann', town: 'Mainz' };
+const visit = (old: User | null) => ({ ...old, visits: (old?.visits ?? 0) + 1 });
+const times = <T>(length: number, work: (i: number) => T) =>
+  Promise.all(Array.from({ length }, (_, i) => work(i)));
+const idsOf = ({ records }: { records: { id: string }[] }) => records.map(({ id }) => id);
+const taken = (index: string | null) => ({ name: 'EtcdTakenError', index, outcome: 'none' });
 
-interface Recipe {
-  readonly users: Table;
-  readonly orders: Table;
-  keyOf(...parts: string[]): string;
-  byEmail(email: string): string;
-  byCustomer(customer: string): string;
-  change(
-    etcd: Etcd,
-    table: Table,
-    id: string,
-    edit: (old: Fields | null) => Fields | null,
-  ): Promise<boolean>;
-  find(etcd: Etcd, table: Table, key: string): Promise<Found | null>;
-  list(
-    etcd: Etcd,
-    table: Table,
-    parts: string,
-    cursor: string | null,
-  ): Promise<{ records: Found[]; cursor: string | null }>;
-  reindex(
-    etcd: Etcd,
-    table: Table,
-    cursor: string | null,
-  ): Promise<{ duplicates: string[]; cursor: string | null }>;
-}
-
-const recipe = blocksOf(read('docs/guide/records.md'))
-  .filter(({ directives }) => directives.file !== undefined)
-  .reduce((earlier, block) => {
-    const module = { exports: {} };
-    const { code } = transformSync(block.code, { loader: 'ts', format: 'cjs' });
-    new Function('module', 'require', code)(module, () => earlier);
-    return Object.assign(earlier, module.exports);
-  }, {}) as Recipe;
-const { users, orders, keyOf, byEmail, byCustomer, change, find, list, reindex } = recipe;
-
-async function started() {
-  const cluster = await createCluster({ config: 'examples/starter/wrangler.toml', members: 1 });
-  onTestFinished(() => cluster.close());
-  return { cluster, etcd: cluster.client() };
+interface Rig {
+  readonly slow: SlowSite;
+  readonly etcd: Etcd;
+  readonly db: Records;
+  /** @param before runs before each call, with its body */
+  client(options?: EtcdOptions, before?: (body: string) => unknown): Etcd;
+  callsOf(work: () => Promise<unknown>): Promise<number>;
 }
 
-/** At one revision, the index keys are exactly those that the records call for. */
-async function expectAgreement(etcd: Etcd): Promise<void> {
-  const all = Object.entries(await etcd.getAll().strings());
-  const wanted = [users, orders].flatMap((table) =>
-    all
-      .filter(([key]) => key.startsWith(`${table.name}/`))
-      .flatMap(([key, value]) => {
-        const id = decodeURIComponent(key.slice(table.name.length + 1));
-        return table.indexKeys(JSON.parse(value), id).map((indexKey) => [indexKey, id]);
-      }),
-  );
-  expect(all.filter(([key]) => /^\w+-by-/.test(key)).sort()).toEqual(wanted.sort());
-}
-
-async function ordersOf(etcd: Etcd, customer: string): Promise<Found[]> {
-  const all: Found[] = [];
-  let cursor: string | null = null;
-  do {
-    const page = await list(etcd, orders, byCustomer(customer), cursor);
-    all.push(...page.records);
-    cursor = page.cursor;
-  } while (cursor !== null);
-  return all;
-}
-
-const NAMES = ['a', 'a/b', 'a%2Fb', 'A', 'ü', 'a b'];
-
-it.each([1, 2])(
-  'seed %i: indexes agree with records among writers that lose responses',
-  async (seed) => {
-    const { cluster, etcd } = await started();
-    const service = cluster.service();
-    let lost = 0;
-    const write = async (writer: number) => {
-      const prng = seededPrng(seed * 100 + writer);
-      const one = <T>(of: readonly T[]) => of[intBetween(prng, 0, of.length - 1)] as T;
-      const fetch: typeof service.fetch = async (url, init) => {
-        const response = await service.fetch(url, init);
-        if (intBetween(prng, 1, 10) > 1) return response;
-        lost++;
-        throw new TypeError('terminated');
+/** A test on one member, in virtual time. */
+const rigged =
+  (test: (rig: Rig) => Promise<void>, variables = {}) =>
+  () =>
+    SlowSite.run(release, { members: 1, variables }, (slow) => {
+      let calls = 0;
+      const client: Rig['client'] = (options, before) => {
+        const fetch: Site['binding']['fetch'] = async (url, init) => {
+          calls++;
+          await before?.(`${init?.body}`);
+          return slow.site.binding.fetch(url, init);
+        };
+        return slow.site.client({ ...options, binding: { fetch } });
       };
-      for (let step = 0; step < 20; step++) {
-        // Without idempotency keys, a lost response ends the call with an unknown outcome.
-        const own = new Etcd({ binding: { fetch }, idempotency: writer % 2 === 0 });
-        const expiresAt = one([undefined, undefined, Date.now() + one([20, 60_000])]);
-        const user = { email: `${one(NAMES)}@example.com`, expiresAt };
-        const order = { customer: one(NAMES), date: `2026-03-0${one([1, 2, 3])}`, expiresAt };
-        const [table, record] = one([
-          [users, user],
-          [orders, order],
-        ] as const);
-        const edit = one([() => record, () => record, () => null, (old: Fields | null) => old]);
-        await change(own, table, one(NAMES), edit).catch((error) => {
-          expect([writer % 2, error.outcome]).toEqual([1, 'unknown']);
+      const callsOf: Rig['callsOf'] = async (work) => {
+        calls = 0;
+        await work();
+        return calls;
+      };
+      const etcd = client();
+      return test({ slow, etcd, db: records(etcd), client, callsOf });
+    });
+
+describe('the keys', () => {
+  it(
+    'have the stored format, which no release may change',
+    rigged(async ({ etcd, db }) => {
+      const stored: Record<string, string> = JSON.parse(
+        read('test/support/client/records_layout.json'),
+      );
+      const towns = collection<{ name: string; big: boolean; height: number; since?: Date }>(
+        'towns',
+      )
+        .unique('name', (town) => town.name)
+        .index('place', (town) => [town.big, town.height])
+        .index('since', (town) => town.since);
+      for (const [key, value] of Object.entries(stored)) await etcd.put(key, value);
+      const copy = etcd.namespace('copy/');
+      for (const { id, value } of (await db.list(towns, { index: 'place' })).records) {
+        expect(await db.find(towns, 'name', value.name)).toEqual({ id, value });
+        await records(copy).create(towns, id, {
+          ...value,
+          ...(value.since && { since: new Date(value.since) }),
         });
-        const found = await find(etcd, users, byEmail(user.email));
-        if (found) expect(`${found['email']}`.toLowerCase()).toBe(user.email.toLowerCase());
-        for (const each of await ordersOf(etcd, order.customer))
-          expect(each['customer']).toBe(order.customer);
-        await expectAgreement(etcd);
       }
-    };
-    await Promise.all([0, 1, 2, 3, 4, 5].map(write));
-    expect(lost).toBeGreaterThan(10);
-    await cluster.clock.advance(61_000);
-    await expectAgreement(etcd);
-  },
+      expect(await copy.getAll()).toEqual(stored);
+    }),
+  );
+
+  it(
+    'sort text by code points',
+    rigged(async ({ db }) => {
+      const towns = [
+        'Baden',
+        'Baden-Baden',
+        'Frankfurt',
+        'Frankfurt am Main',
+        'Mainz',
+        'München',
+        'Überlingen',
+      ];
+      for (const [i, town] of towns.entries()) await db.create(users, `${9 - i}`, { town });
+      const page = await db.list(users, { index: 'town' });
+      expect(page.records.map(({ value }) => value.town)).toEqual(towns);
+    }),
+  );
+
+  it('return together after an undo or a restore of their prefix', async () => {
+    await using site = new Site(release);
+    const db = records(site.client());
+    await times(3, (i) => db.create(users, `${i}`, { town: 'Mainz' }));
+    for (const command of ['undo 5..7', 'restore --rev 4']) {
+      await times(3, (i) => db.delete(users, `${i}`));
+      const line = `${command} --prefix users/ --endpoints ${await site.url()}`;
+      expect(await runHere(line.split(' '))).toMatchObject({ code: 0 });
+      expect(idsOf(await db.list(users, { index: 'town' }))).toEqual(['0', '1', '2']);
+    }
+  });
+
+  it(
+    'need only a permission for their prefix',
+    rigged(async ({ etcd, client }) => {
+      for (const name of ['root', 'app']) {
+        await etcd.call('/v3/auth/role/add', { name });
+        await etcd.call('/v3/auth/user/add', { name, password: name });
+        await etcd.call('/v3/auth/user/grant', { user: name, role: name });
+      }
+      const perm = {
+        permType: 'READWRITE',
+        key: Buffer.from('users/'),
+        rangeEnd: Buffer.from('users0'),
+      } as const;
+      await etcd.call('/v3/auth/role/grant', { name: 'app', perm });
+      await etcd.call('/v3/auth/enable', {});
+      const db = records(client({ auth: { username: 'app', password: 'app' } }));
+      await db.create(bare, 'a', ANN);
+      await reindexAll(db, users);
+      expect(idsOf(await db.list(users, { index: 'town' }))).toEqual(['a']);
+      expect(idsOf(await db.list(users, { gt: 'b', lt: 'a' }))).toEqual([]);
+      await expect(db.get(collection('users2'), 'a')).rejects.toThrow('permission denied');
+    }),
+  );
+
+  it(
+    'share the deadline of their record',
+    rigged(async ({ slow, etcd, db }) => {
+      for (const until of [Date.now() + 5_000, undefined, Date.now() + 9_000]) {
+        await db.put(users, 'a', { ...ANN, ...(until && { until }) });
+        const kvs = await etcd.getAll().withDeadlines().kvs();
+        expect(kvs.map((kv) => kv.expiresAt)).toEqual([until, until, until]);
+      }
+      await slow.sleep(9_000);
+      await db.create(users, 'b', { ...ANN, until: Date.now() - 1 });
+      expect(await etcd.getAll()).toEqual({});
+    }),
+  );
+
+  it(
+    'of the largest record can be moved and deleted',
+    rigged(async ({ etcd, db }) => {
+      let wide: Collection<User> = bare;
+      for (let i = 0; i < INDEXES_MAX; i++) wide = wide.unique(`${i}`, (user) => user.email);
+      expect(() => wide.index('more', (user) => user.town)).toThrow('32 indexes');
+      const id = 'i'.repeat(512);
+      for (const char of 'ab')
+        await db.put(wide, id, { email: char.repeat(2_030), note: 'n'.repeat(1e6) });
+      expect([await db.delete(wide, id), await db.delete(wide, id)]).toEqual([true, false]);
+      expect(await etcd.getAll()).toEqual({});
+    }),
+  );
+
+  it(
+    'can be read and deleted in a full store',
+    rigged(
+      async ({ db }) => {
+        const fill = async () => {
+          for (let i = 0; i < 99; i++)
+            await db.create(users, `${i}`, { email: `${i}`, note: 'n'.repeat(50_000) });
+        };
+        await expect(fill()).rejects.toThrow('space exceeded');
+        expect(await db.find(users, 'email', '0')).toMatchObject({ id: '0' });
+        expect(await db.delete(users, '0')).toBe(true);
+      },
+      { ETCD_QUOTA_BACKEND_BYTES: '500000' },
+    ),
+  );
+});
+
+describe('a transaction', () => {
+  it(
+    'reads one revision, and runs again if a read has changed or was compacted',
+    rigged(async ({ etcd, db }) => {
+      const visitBoth = () => db.transact((tx) => times(2, (i) => tx.update(users, `${i}`, visit)));
+      await visitBoth();
+      const seen: unknown[] = [];
+      let runs = 0;
+      await db.transact(async (tx) => {
+        const first = await tx.get(users, '0');
+        if (++runs < 3) await visitBoth();
+        if (runs === 1) await etcd.call('/v3/kv/compaction', { revision: 3 });
+        seen.push([first?.visits, (await tx.get(users, '1'))?.visits].join());
+        await tx.put(users, 'copy', first ?? {});
+      });
+      expect([seen, await db.get(users, 'copy')]).toEqual([['2,2', '3,3'], { visits: 3 }]);
+    }),
+  );
+
+  it(
+    'runs again if a record that it has missed appears',
+    rigged(async ({ db }) => {
+      await db.transact(async (tx) => {
+        if (await tx.find(users, 'email', 'ann')) return;
+        await db.create(users, 'a', ANN);
+        await tx.create(users, 'b', {});
+      });
+      expect(idsOf(await db.list(users))).toEqual(['a']);
+    }),
+  );
+
+  it(
+    'sees its own writes in their order, and can swap unique values',
+    rigged(async ({ etcd, db }) => {
+      for (const id of 'ab') await db.create(users, id, { email: id });
+      await db.transact(async (tx) => {
+        await tx.put(users, 'a', { email: 'b' });
+        expect(await tx.find(users, 'email', 'a')).toBeNull();
+        await tx.delete(users, 'b');
+        await tx.create(users, 'b', { email: 'a' });
+        await times(3, () => tx.update(users, 'b', visit));
+        expect(await tx.find(users, 'email', 'a')).toMatchObject({ id: 'b', value: { visits: 3 } });
+      });
+      expect(await etcd.namespace('users/by-email/').getAll()).toEqual({
+        '=a !': 'b',
+        '=b !': 'a',
+      });
+    }),
+  );
+
+  it(
+    "ends at the client's timeout, and at a signal",
+    rigged(async ({ slow, db, client }) => {
+      const hasty = records(client({ timeoutMs: 2_000 }));
+      const startMs = Date.now();
+      const late = { code: Code.deadlineExceeded, outcome: 'none' };
+      const defeated = hasty.transact(async (tx) => {
+        await tx.update(users, 'a', () => ANN);
+        await db.update(users, 'a', visit);
+      });
+      await expect(defeated).rejects.toMatchObject(late);
+      const stuck = hasty.transact((tx) => slow.sleep(3_000).then(() => tx.put(users, 'a', ANN)));
+      await expect(stuck).rejects.toMatchObject(late);
+      expect(Date.now() - startMs).toBeLessThan(4_100);
+      await expect(db.put(users, 'a', ANN, { signal: AbortSignal.abort('no') })).rejects.toBe('no');
+      await slow.sleep(2_000);
+      expect(await db.find(users, 'email', 'ann')).toBeNull();
+    }),
+  );
+
+  it(
+    'gives an email to one of twenty sign-ups',
+    rigged(async ({ client }) => {
+      const errors = await times(20, (i) =>
+        records(client())
+          .create(users, `${i}`, ANN)
+          .catch((error) => error),
+      );
+      expect(errors.filter(Boolean)).toMatchObject(Array(19).fill(taken('email')));
+    }),
+  );
+});
+
+it(
+  'each mistake has a clear error, and changes nothing',
+  rigged(async ({ etcd, db }) => {
+    await db.create(users, 'a', ANN);
+    await db.create(users, 'b', { town: 'Mainz' });
+    const before = await etcd.getAll();
+    const { cursor } = await db.list(users, { index: 'town', limit: 1 });
+    const mistakes: [string, () => unknown][] = [
+      ['has this id', () => db.create(users, 'a', {})],
+      ['unique index "email"', () => db.update(users, 'b', () => ANN)],
+      [
+        'unique index "email"',
+        () => db.transact((tx) => times(2, (i) => tx.create(users, `${i}`, { email: 'x' }))),
+      ],
+      [
+        'has this id',
+        () => db.transact((tx) => times(2, (i) => void tx.create(users, i ? 'a' : 'c', {}))),
+      ],
+      [
+        'writes 130',
+        () => db.transact((tx) => times(65, (i) => tx.create(users, `${i}`, { town: 'x' }))),
+      ],
+      ['smaller records', () => db.put(users, 'c', { note: 'n'.repeat(1.6e6) })],
+      ['is over', async () => (await db.transact((tx) => tx)).put(users, 'c', {})],
+      ['index "town" (a part is', () => db.put(users, 'c', { town: {} as never })],
+      ['surrogate', () => db.put(users, 'c', { town: '\ud83d' })],
+      ['shorter text', () => db.put(users, 'c', { town: 't'.repeat(3_000) })],
+      ['visits is NaN', () => db.put(users, 'c', { visits: Number.NaN })],
+      ['expiresAt is soon', () => db.put(users, 'c', { until: 'soon' as never })],
+      ['cannot be null', () => db.put(users, 'a', null as never)],
+      ['must return a record', () => db.update(users, 'a', () => undefined as never)],
+      ['1 to 512 bytes', () => db.put(users, '', {})],
+      ['id must be text', () => db.delete(users, undefined as never)],
+      ['ttl is not an option', () => db.put(users, 'c', {}, { ttl: 9 } as never)],
+      ['not unique', () => db.find(users, 'town' as 'email', 'Mainz')],
+      ['no index "age"', () => db.list(users, { index: 'age' as 'town' })],
+      ['part is undefined', () => db.list(users, { index: 'town', equal: [undefined as never] })],
+      ['limit is 129', () => db.list(users, { limit: 129 })],
+      ['cursor', () => db.list(users, { index: 'town', equal: ['Bonn'], cursor })],
+      ['cursor', () => db.list(users, { index: 'town', reverse: true, cursor })],
+      ['cursor', () => db.list(users, { cursor })],
+      ['cursor', () => db.reindex(collection('posts'), { cursor })],
+      ['cursor', () => db.list(users, { cursor: '%' })],
+      ['must consist of', () => collection('users/id')],
+    ];
+    for (const [text, mistake] of mistakes)
+      await expect(async () => mistake(), text).rejects.toThrow(text);
+    expect(await etcd.getAll()).toEqual(before);
+  }),
 );
 
-it('one of twenty sign-ups gets the email, which is free when its record has expired', async () => {
-  const { cluster, etcd } = await started();
-  const user = { email: 'ann@example.com', expiresAt: Date.now() + 600_000 };
-  const signUp = (_: unknown, i: number) => change(cluster.client(), users, `u${i}`, () => user);
-  const results = await Promise.all(Array.from({ length: 20 }, signUp));
-  expect(results.filter(Boolean)).toHaveLength(1);
-  const id = `u${results.indexOf(true)}`;
-  expect(await find(etcd, users, byEmail('Ann@example.com'))).toEqual({ ...user, id });
-  await cluster.clock.advance(601_000);
-  expect(await find(etcd, users, byEmail(user.email))).toBeNull();
-  expect(await change(etcd, users, 'later', () => ({ email: user.email }))).toBe(true);
-});
+it(
+  "a write stores its input, and indexes see the validator's output",
+  rigged(async ({ etcd, db }) => {
+    const Flag = z
+      .object({ percent: z.number().default(100) })
+      .refine(async (flag) => flag.percent > 0);
+    const flags = collection('flags', Flag).unique('percent', (flag) => flag.percent);
+    await db.create(flags, 'a', {});
+    await expect(db.put(flags, 'a', { percent: 0 })).rejects.toThrow(EtcdValueError);
+    expect(await etcd.get('flags/id/a')).toBe('{}');
+    expect(await db.find(flags, 'percent', 100)).toEqual({ id: 'a', value: { percent: 100 } });
+  }),
+);
 
-it("pages have each of a customer's orders once, the newest first", async () => {
-  const { etcd } = await started();
-  const dates = Array.from({ length: 45 }, (_, i) => new Date(i * 9e6).toISOString());
-  for (const customer of ['a', 'a/b'])
-    await Promise.all(
-      dates.map((date, i) => change(etcd, orders, customer + i, () => ({ customer, date }))),
-    );
-  expect((await ordersOf(etcd, 'a')).map(({ date }) => date)).toEqual(dates.toReversed());
-});
-
-it('existing records get their index beside a writer, and duplicates are named', async () => {
-  const { etcd } = await started();
-  const ids = Array.from({ length: 20 }, (_, i) => `old/${i}`);
-  for (const id of ids) await etcd.put(keyOf('users', id)).json({ email: id });
-  await etcd.put('users/twin').json({ email: 'old/0' });
-  const writing = Promise.all(
-    ids
-      .slice(10)
-      .map((id, i) => change(etcd, users, id, () => (i % 2 ? null : { email: `new/${i}` }))),
+describe('an index', () => {
+  it(
+    'ignores the keys that an edit or another definition has made stale',
+    rigged(async ({ etcd, db }) => {
+      await db.create(users, 'a', ANN);
+      expect(
+        await db.find(
+          bare.unique('email', (user) => user.town),
+          'email',
+          'ann',
+        ),
+      ).toBeNull();
+      await etcd.put('users/id/a').json({ email: 'other' });
+      expect(await db.find(users, 'email', 'ann')).toBeNull();
+      await db.create(users, 'b', ANN);
+      expect(idsOf(await db.list(users, { index: 'town' }))).toEqual(['b']);
+    }),
   );
-  const duplicates: string[] = [];
-  let cursor: string | null = null;
-  do {
-    const step = await reindex(etcd, users, cursor);
-    duplicates.push(...step.duplicates);
-    cursor = step.cursor;
-  } while (cursor !== null);
-  await writing;
-  expect(duplicates).toEqual(['twin']);
-  // The twin must not take the index key of the other record with it.
-  await change(etcd, users, 'twin', () => ({ email: 'twin' }));
-  await expectAgreement(etcd);
+
+  it(
+    'names an unreadable record, which keeps its email until it is deleted',
+    rigged(async ({ etcd, db }) => {
+      await db.create(users, 'a', ANN);
+      await etcd.put('users/id/a', '{');
+      expect((await reindexAll(db, users)).invalid).toEqual(['a']);
+      await expect(db.list(users, { index: 'town' })).rejects.toMatchObject({ key: 'users/id/a' });
+      await expect(db.create(users, 'b', ANN)).rejects.toMatchObject(taken('email'));
+      await db.delete(users, 'a');
+      await db.create(users, 'b', ANN);
+    }),
+  );
+
+  it(
+    'is built and removed in small steps, which report duplicates',
+    rigged(async ({ etcd, db, callsOf }) => {
+      await db.transact((tx) =>
+        times(100, (i) => tx.put(bare, `${i}`, { email: `${i % 99}`, town: 'x' })),
+      );
+      await etcd.put('users/by-hand', 'not ours');
+      expect(await callsOf(() => db.reindex(users))).toBe(4);
+      expect((await reindexAll(db, users)).duplicates).toEqual([
+        { index: 'email', id: '99', owner: '0' },
+      ]);
+      await db.delete(users, '99');
+      expect(await etcd.getAll().count()).toBe(1 + 3 * 99);
+      await reindexAll(db, bare);
+      expect(await etcd.getAll().count()).toBe(1 + 99);
+    }),
+  );
+
+  it(
+    'is repaired although its records change before each write',
+    rigged(async ({ etcd, db, client }) => {
+      await db.put(users, 'back', { town: 'z' });
+      await db.put(bare, 'back', {});
+      for (const id of ['busy', 'moved']) await db.put(bare, id, { town: 'x' });
+      const disturbed = client({}, async (body) => {
+        if (!body.includes('"compare":[{')) return;
+        await db.update(users, 'busy', visit);
+        await db.put(users, 'moved', { town: 'y' });
+        await db.put(users, 'back', { town: 'z' });
+      });
+      await reindexAll(records(disturbed), users);
+      expect(await etcd.namespace('users/by-town/').getAll().keys()).toEqual([
+        '=x !/busy',
+        '=y !/moved',
+        '=z !/back',
+      ]);
+    }),
+  );
+
+  it.runIf(ALL_CASES)(
+    'has shorter pages if its records exceed a response',
+    rigged(async ({ db }) => {
+      for (let i = 0; i < 18; i++)
+        await db.create(users, `${i}`, { town: 'x', note: 'n'.repeat(1.5e6) });
+      const { records, cursor } = await db.list(users, { index: 'town', limit: 18 });
+      expect([records.length, typeof cursor]).toEqual([3, 'string']);
+    }),
+  );
 });
 
-it('a change takes three calls, and a lookup or a page two', async () => {
-  const { cluster } = await started();
-  const service = cluster.service();
-  let calls = 0;
-  const fetch: typeof service.fetch = (url, init) => {
-    calls++;
-    return service.fetch(url, init);
-  };
-  const etcd = new Etcd({ binding: { fetch } });
-  await change(etcd, orders, 'o', () => ({ customer: 'a', date: '2026' }));
-  expect(calls).toBe(3);
-  expect(await ordersOf(etcd, 'a')).toHaveLength(1);
-  expect(calls).toBe(5);
+describe('the cost', () => {
+  it(
+    'is one call for a creation, and two for a change, a lookup or a page',
+    rigged(async ({ etcd, db, callsOf }) => {
+      const until = Date.now() + 60_000;
+      expect(await callsOf(() => db.create(users, 'a', { ...ANN, until }))).toBe(1);
+      expect(await callsOf(() => db.update(users, 'a', visit))).toBe(2);
+      expect(await etcd.getAll().minModRevision(3).keys()).toEqual(['users/id/a']);
+      expect(await callsOf(() => db.update(users, 'a', (old) => old))).toBe(1);
+      expect(await callsOf(() => db.put(users, 'a', ANN))).toBe(2);
+      expect(await callsOf(() => db.update(users, 'a', () => ({ email: 'b', town: 'c' })))).toBe(2);
+      expect(await callsOf(() => db.find(users, 'email', 'b'))).toBe(2);
+      expect(await callsOf(() => db.delete(users, 'a'))).toBe(2);
+      expect(
+        await callsOf(() =>
+          db.transact((tx) => times(64, (i) => tx.update(users, `${i}`, () => ({ town: 'x' })))),
+        ),
+      ).toBe(2);
+      expect(await callsOf(() => db.list(users, { index: 'town' }))).toBe(2);
+    }),
+  );
+
+  it(
+    'of a busy record is at most twice that of update()',
+    rigged(async ({ db, client, callsOf }) => {
+      const control = await callsOf(() =>
+        times(40, () => client().update('n', (kv) => (kv?.number() ?? 0) + 1)),
+      );
+      const calls = await callsOf(() =>
+        times(40, () => records(client()).update(users, 'a', visit)),
+      );
+      expect(await db.get(users, 'a')).toEqual({ visits: 40 });
+      expect(calls).toBeLessThanOrEqual(2 * control);
+    }),
+  );
+
+  const count = Number(process.env['RECORDS'] ?? 400);
+  it(
+    `of a page is the same at ${count} and ${10 * count} records`,
+    rigged(async ({ slow, db }) => {
+      const rows: number[] = [];
+      for (let at = 0; at < 10 * count; ) {
+        await db.transact((tx) =>
+          times(40, (i) => {
+            const id = (Math.imul(at + i, 0x9e3779b1) >>> 0).toString(36);
+            return tx.create(users, id, { email: id, town: `${i % 4}` });
+          }),
+        );
+        at += 40;
+        if (at !== count && at !== 10 * count) continue;
+        await slow.sleep(60_000);
+        for (const reverse of [false, true]) {
+          // A new instance has no rows in its caches.
+          slow.deploy();
+          await db.get(users, 'none');
+          const before = slow.rowsRead;
+          const page = await db.list(users, { index: 'town', equal: ['1'], limit: 20, reverse });
+          expect(page.records).toHaveLength(20);
+          rows.push(slow.rowsRead - before);
+        }
+      }
+      expect(rows.slice(2)).toEqual(rows.slice(0, 2));
+    }),
+    150 * count,
+  );
 });

@@ -8,7 +8,7 @@ import { isWorker, LANGUAGES, Reader, SHAPES } from './reader.ts';
 
 /** The languages of blocks that show output or settings. */
 const DATA = ['', 'text', 'json', 'jsonc', 'toml'];
-const REFERENCE = ['api', 'clusters', 'command-line', 'import', 'reads', 'watches'].map(
+const REFERENCE = ['api', 'clusters', 'command-line', 'import', 'reads', 'records', 'watches'].map(
   (name) => `docs/reference/${name}.md`,
 );
 const workshop = new Workshop();

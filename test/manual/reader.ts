@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 
 import { build, transform } from 'esbuild';
 import { buildProgram } from '../../src/build/build_program.mjs';
+import { buildRecords } from '../../src/build/build_records.mjs';
 import { buildTesting } from '../../src/build/build_testing.mjs';
 import { Etcd } from '../../src/client/index.ts';
 import { sendSignal } from '../../src/node/supervisor/process.ts';
@@ -81,6 +82,7 @@ export class Reader {
     await Promise.all([
       build({ ...workerBundle, entryPoints: BUNDLES, absWorkingDir: root, outdir: dist }),
       buildProgram(root, join(dist, 'cli'), {}),
+      buildRecords(dist),
       buildTesting(join(dist, 'testing')),
     ]);
   }

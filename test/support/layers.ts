@@ -122,6 +122,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   client: { values: ['api'] },
   // The app brings the client.
   'client/adapters': { values: ['api', 'config', 'records'], types: ['client'] },
+  'client/records': { values: ['client', 'config'] },
   // The build adds the Worker.
   testing: { values: ['client', 'wrangler'], types: ['api', 'storage'] },
   wrangler: { values: [], packages: ['jsonc-parser', 'smol-toml'] },

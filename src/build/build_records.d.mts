@@ -1,0 +1,1 @@
+export function buildRecords(dist: string): Promise<void>;

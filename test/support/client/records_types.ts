@@ -1,0 +1,74 @@
+/** What the types of `edgetcd/records` accept and refuse. The compiler is the test. */
+import { z } from 'zod';
+import { collection, type Records } from '../../../src/client/records/index.ts';
+
+interface Order {
+  customer: string;
+  date: Date;
+  total: number;
+  state: 'open' | 'paid';
+  code?: string;
+  tags?: string[];
+}
+const orders = collection<Order>('orders')
+  .index('customer', (order) => [order.customer, order.total])
+  .index('state', (order) => order.state)
+  .index('open', (order) => (order.state === 'open' ? [order.date, order.total > 9] : null))
+  .unique('code', (order) => order.code);
+const Flag = z.object({ percent: z.number().default(100), since: z.coerce.date() });
+const flags = collection('flags', Flag).index('since', (flag) => flag.since);
+
+export async function accepted(db: Records, order: Order): Promise<(string | undefined)[]> {
+  await db.create(orders, 'o', order);
+  await db.update(orders, 'o', (old) => old && { ...old, state: 'paid', tags: ['a'] });
+  await db.update(orders, 'o', () => null);
+  await db.update(orders, 'o', (old) => {
+    if (!old) return order;
+    return old.total > 1
+      ? { ...old, tags: [...(old.tags ?? []), 'b'] }
+      : { ...old, state: 'open', code: 'c' };
+  });
+  await db.transact((tx) => tx.update(flags, 'f', (old) => old ?? { since: new Date() }));
+  await db.list(orders, { prefix: 'o', reverse: true });
+  await db.list(orders, { index: 'customer', prefix: 'a' });
+  await db.list(orders, { index: 'customer', equal: ['a'], gt: 1, lte: 2 });
+  await db.list(orders, { index: 'state', equal: [order.state] });
+  await db.list(orders, { index: 'open', equal: ['2026', true] });
+  await db.list(flags, { index: 'since', lt: new Date(), prefix: '2026' });
+  return [
+    (await db.find(orders, 'code', 'x'))?.value.date,
+    (await db.list(orders)).records[0]?.value.customer,
+    (await db.get(flags, 'f'))?.percent.toFixed(),
+  ];
+}
+
+export function refused(db: Records): void {
+  // @ts-expect-error a partial record
+  void db.update(orders, 'o', () => ({ total: 30 }));
+  // @ts-expect-error the old record may be missing
+  void db.update(orders, 'o', (old) => ({ ...old, total: 30 }));
+  // @ts-expect-error a partial record
+  void db.put(orders, 'o', { total: 30 });
+  // @ts-expect-error a partial record
+  void db.transact((tx) => tx.create(orders, 'o', { total: 30 }));
+  // @ts-expect-error an unknown index
+  void db.list(orders, { index: 'total' });
+  // @ts-expect-error the index is not unique
+  void db.find(orders, 'state', 'open');
+  // @ts-expect-error a part of the wrong type
+  void db.find(orders, 'code', 1);
+  // @ts-expect-error a part of the wrong type
+  void db.list(orders, { index: 'customer', equal: [1] });
+  // @ts-expect-error the bound is for the customer
+  void db.list(orders, { index: 'customer', gt: 1 });
+  // @ts-expect-error a number has no prefix
+  void db.list(orders, { index: 'customer', equal: ['a'], prefix: '1' });
+  // @ts-expect-error no part is left
+  void db.list(orders, { index: 'state', equal: ['open'], gt: 'open' });
+  // @ts-expect-error parts need an index
+  void db.list(orders, { equal: ['a'] });
+  // @ts-expect-error a list is not a tuple of parts
+  void orders.index('tags', (order) => order.tags);
+  // @ts-expect-error a stored date is text
+  void orders.index('time', (order) => order.date.getTime());
+}
