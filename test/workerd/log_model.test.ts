@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import type { Entry } from '../../src/server/raft/message.ts';
+import './load_member.ts';
 import { inScratch, type Scratch } from './scratch.ts';
 
 // So small that a few steps cross every limit.
@@ -63,9 +64,11 @@ function live(scratch: Scratch, steps: readonly Step[]): void {
   }
 }
 
-// Each run has an event of its own. On a busy machine, all in one outlast the platform's 30 s.
-it('the log behaves like a list of entries under any operations', async () => {
-  const run = (steps: readonly Step[]) => inScratch('log-model', (rows) => live(rows, steps));
-  await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 25 }), run), { numRuns: 100 });
-  expect(await inScratch('log-model', (rows) => rows.tables('log_').length)).toBeLessThan(30);
-}, 180_000);
+it('the log behaves like a list of entries under any operations', () =>
+  inScratch('log-model', (scratch) => {
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 25 }), (steps) => live(scratch, steps)),
+      { numRuns: 100 },
+    );
+    expect(scratch.tables('log_').length).toBeLessThan(30);
+  }));

@@ -51,7 +51,11 @@ export async function workerdProjects(): Promise<Project[]> {
       name,
       include: include.map(pathOf),
       exclude: include.includes('*') ? [...NAMED_ONLY, ...MOCKING, 'replicas'].map(pathOf) : [],
-      setupFiles: ['test/support/property_seed.ts'],
+      // A test that replaces a module loads the member itself, after `vi.mock`.
+      setupFiles: [
+        'test/support/property_seed.ts',
+        ...(include === MOCKING ? [] : ['test/workerd/load_member.ts']),
+      ],
       // The cache knows a module by its own file, but a bundled one depends on many.
       fsModuleCache: false,
       // Two workers leave a third of two cores idle, because the tests wait for elections.
