@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EtcdKV } from '../../src/client/adapters/kv.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { runHere } from '../support/cli/run.ts';
+import { POLL } from '../support/polls.ts';
 import { allowEditing, keyPane, Site, write } from './site.ts';
 
 let site: Site;
@@ -57,7 +58,7 @@ describe('keys', () => {
       // In one task, because the editor removes the highlight as soon as it sees a selection.
       await page.evaluate(`document.execCommand('selectAll');
         document.execCommand('insertText', false, '${text}')`);
-      await expect.poll(() => content.textContent()).toBe(text);
+      await expect.poll(() => content.textContent(), POLL).toBe(text);
     };
     await typeOver('.cm-matchingBracket', '{]');
     await typeOver('.cm-nonmatchingBracket', 'mine');

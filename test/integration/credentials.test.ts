@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Code, Etcd, type EtcdOptions } from '../../src/client/index.ts';
+import { POLL } from '../support/polls.ts';
 import { builtModule } from '../support/testing/build.ts';
 
 /** How a Worker gets into a deployment that has a root password. */
@@ -175,7 +176,7 @@ describe('clients with a password', () => {
     vi.spyOn(globalThis, 'setInterval').mockReturnValueOnce(0 as never);
     using ended = client();
     void codeOf(ended.get('a'));
-    await vi.waitUntil(() => seen.logins === 1);
+    await vi.waitUntil(() => seen.logins === 1, POLL);
     await client().get('a');
     expect(seen.logins).toBe(2);
   });

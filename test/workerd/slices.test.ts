@@ -3,6 +3,7 @@ import { env } from 'cloudflare:workers';
 import { expect, it, vi } from 'vitest';
 import { ObjectPlatform } from '../../src/server/object/platform/object_platform.ts';
 import { limits } from '../../src/shared/config.ts';
+import { POLL } from '../support/polls.ts';
 
 it('long work rings the alarm, which renews the CPU time of the object', async () => {
   await runInDurableObject(env.MEMBER.getByName('slices'), async (_, ctx) => {
@@ -12,6 +13,6 @@ it('long work rings the alarm, which renews the CPU time of the object', async (
     for (let i = 1; i < limits.slicesPerAlarm; i++) await slice();
     expect(setAlarm).not.toHaveBeenCalled();
     await slice();
-    await vi.waitFor(() => expect(setAlarm).toHaveBeenCalledOnce());
+    await vi.waitFor(() => expect(setAlarm).toHaveBeenCalledOnce(), POLL);
   });
 });

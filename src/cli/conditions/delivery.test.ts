@@ -1,4 +1,5 @@
 import { expect, it, vi } from 'vitest';
+import { POLL } from '../../../test/support/polls.ts';
 import { delayBody } from './delivery.ts';
 
 it('a body that its caller has abandoned ends when the object has written it', async () => {
@@ -9,5 +10,5 @@ it('a body that its caller has abandoned ends when the object has written it', a
   await writer.write(Uint8Array.of(1));
   expect(ended).not.toHaveBeenCalled();
   await writer.close();
-  await vi.waitFor(() => expect(ended).toHaveBeenCalled());
+  await vi.waitFor(() => expect(ended).toHaveBeenCalled(), POLL);
 });

@@ -3,6 +3,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { create, toBinary } from '@bufbuild/protobuf';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { FakeMember } from '../../../test/support/node/fake_member.ts';
+import { POLL } from '../../../test/support/polls.ts';
 import { Code } from '../../shared/api/errors/error.ts';
 import {
   LeaseKeepAliveResponseSchema,
@@ -124,9 +125,9 @@ describe('a client that pipelines requests and reads slowly', () => {
     await socket.arrives(put('b'), put('c'));
     await socket.clientReads();
     listener(1).unsent();
-    await expect.poll(() => countResponses(socket.answers)).toBe(2);
+    await expect.poll(() => countResponses(socket.answers), POLL).toBe(2);
     expect(keys()).toEqual(['a', 'b']);
-    await expect.poll(() => socket.clientReads().then(keys)).toEqual(['a', 'b', 'c']);
+    await expect.poll(() => socket.clientReads().then(keys), POLL).toEqual(['a', 'b', 'c']);
     expect(forwarded()).toEqual([put('b')]);
   });
 
@@ -171,7 +172,7 @@ describe('a body in pieces', () => {
     vi.useRealTimers();
     await socket.arrives(end);
     const expected = when === 'late' ? [[], [put('a')]] : [['a'], []];
-    await expect.poll(() => [keys(), forwarded()]).toEqual(expected);
+    await expect.poll(() => [keys(), forwarded()], POLL).toEqual(expected);
   });
 });
 
@@ -191,7 +192,7 @@ describe('a list', () => {
   it.each([{}, { limit: 101 }, { limit: -1 }])('with %j goes to the member', async (fields) => {
     const { socket, forwarded } = connection();
     await socket.arrives(list(fields));
-    await expect.poll(forwarded).toEqual([list(fields)]);
+    await expect.poll(forwarded, POLL).toEqual([list(fields)]);
   });
 });
 
@@ -212,10 +213,10 @@ describe('a keepalive', () => {
   it('is sent to the member as received if it has several requests, or fails', async () => {
     const several = connection();
     await several.socket.arrives(keepAlive('{"ID":7}{"ID":8}'));
-    await expect.poll(several.forwarded).toEqual([keepAlive('{"ID":7}{"ID":8}')]);
+    await expect.poll(several.forwarded, POLL).toEqual([keepAlive('{"ID":7}{"ID":8}')]);
     const failing = connection();
     await failing.socket.arrives(keepAlive('{"ID":7}'));
     failing.listener(0).failed();
-    await expect.poll(failing.forwarded).toEqual([keepAlive('{"ID":7}')]);
+    await expect.poll(failing.forwarded, POLL).toEqual([keepAlive('{"ID":7}')]);
   });
 });

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, test } from 'vitest';
 import { FakeMember } from '../../../test/support/node/fake_member.ts';
 import { REQUEST_FORMS, statusesFor } from '../../../test/support/node/request_forms.ts';
+import { POLL } from '../../../test/support/polls.ts';
 import type { ProxyOptions } from '../../cli/local/proxy_options.ts';
 import { NOTHING_DONE } from '../../shared/api/stream_call.ts';
 import { limits } from '../../shared/config.ts';
@@ -241,7 +242,7 @@ describe('a streamed response', () => {
       expect(String(await data)).toBe(chunk);
     }
     response.destroy();
-    await expect.poll(() => isLeft).toBe(true);
+    await expect.poll(() => isLeft, POLL).toBe(true);
   });
 
   test('breaks off with the member, so that it never seems complete', async () => {

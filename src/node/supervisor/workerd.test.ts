@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Certificates, hasOpenssl } from '../../../test/e2e/certificates.ts';
+import { POLL } from '../../../test/support/polls.ts';
 import { freePort } from './ports.ts';
 import { findProcess } from './process.ts';
 import { startWorkerd, type WorkerdProcess, type WorkerdSpec } from './workerd.ts';
@@ -116,7 +117,7 @@ describe('startWorkerd', () => {
       onLine: () => {},
     };
     await expect(startWorkerd(spec)).rejects.toThrow('ENOTDIR');
-    await vi.waitFor(() => expect(servers()).toBe(before));
+    await vi.waitFor(() => expect(servers()).toBe(before), POLL);
   });
 
   test('a Worker that does not compile is an error, and leaves no signal handlers', async () => {

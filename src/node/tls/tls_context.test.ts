@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers';
 import { type ConnectionOptions, connect } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Certificates, hasOpenssl, type Issued } from '../../../test/e2e/certificates.ts';
+import { POLL } from '../../../test/support/polls.ts';
 import { TlsContext } from './tls_context.ts';
 import { DEFAULT_TLS, type TlsSettings } from './tls_settings.ts';
 
@@ -71,7 +72,7 @@ describe.skipIf(!hasOpenssl)('TLS', () => {
     ]) {
       expect(await ask(port, client)).toBe('rejected');
     }
-    await expect.poll(() => warnings.join()).toContain('CERT_HAS_EXPIRED');
+    await expect.poll(() => warnings.join(), POLL).toContain('CERT_HAS_EXPIRED');
     expect(await ask(await serve({ namesUsers: false }), ann)).toBe('user null');
     expect(await ask(await serve({ trustedCaFile: null }))).toBe('user null');
   });

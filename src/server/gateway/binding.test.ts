@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
+import { POLL } from '../../../test/support/polls.ts';
 import { pause } from '../../shared/lib/timers.ts';
 import { fetchEmbedded } from './binding.ts';
 import { OPEN_ENDED } from './open_stream.ts';
@@ -24,6 +25,6 @@ describe('a call from the same Worker', () => {
     const ended = when === 'before' ? response : (await response).text();
     abort.abort(new Error('enough'));
     await expect(ended).rejects.toThrow('enough');
-    await expect.poll(() => cancel.mock.calls.length).toBe(1);
+    await expect.poll(() => cancel.mock.calls.length, POLL).toBe(1);
   });
 });

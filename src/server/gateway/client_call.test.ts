@@ -1,5 +1,6 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { FakeMembers } from '../../../test/support/gateway/fake_members.ts';
+import { POLL } from '../../../test/support/polls.ts';
 import type { MemberRpc } from '../../shared/api/call.ts';
 import { limits } from '../../shared/config.ts';
 
@@ -22,7 +23,7 @@ it.each(['the gateway gives up', 'the client leaves at its deadline'])(
       headers: { 'grpc-timeout': '4S' },
       signal: left.signal,
     });
-    await vi.waitFor(() => expect(call).toHaveBeenCalled());
+    await vi.waitFor(() => expect(call).toHaveBeenCalled(), POLL);
     await vi.advanceTimersByTimeAsync(3_900);
     if (end.includes('client')) left.abort();
     await vi.advanceTimersByTimeAsync(100 + limits.deadlineGraceMs);

@@ -1,6 +1,7 @@
 import { create, fromBinary } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 import { schedule } from '../../../../test/support/member/fake_service.ts';
+import { POLL } from '../../../../test/support/polls.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { type WatchResponse, WatchResponseSchema } from '../../../shared/api/gen/rpc_pb.ts';
 import { encodeJson } from '../../../shared/api/json/json.ts';
@@ -60,7 +61,7 @@ describe.each([
     const { sink, text } = open();
     sink.sendPart(responseOf('a', true), false, 1);
     const read = text();
-    await expect.poll(() => sink.bufferedBytes).toBe(0);
+    await expect.poll(() => sink.bufferedBytes, POLL).toBe(0);
     for (const i of [1, 2]) sink.sendHeartbeat(i * limits.streamHeartbeatMs);
     sink.sendPart(responseOf('b'), false, 1);
     sink.end(null);
