@@ -23,13 +23,7 @@ async function round(seed: number): Promise<number> {
   const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs');
   // A slow round is not a failure.
   const time = ['--testTimeout', '600000'];
-  const options = [
-    '--config',
-    'test/vitest.config.ts',
-    '--project=unit*',
-    '--reporter=dot',
-    ...time,
-  ];
+  const options = ['--project=unit*', '--reporter=dot', ...time];
   const env = { ...process.env, ALL_CASES: 'yes', PROPERTY_SEED: String(seed) };
   const tests = spawn(process.execPath, [vitest, 'run', ...options, ...files], {
     cwd: root,

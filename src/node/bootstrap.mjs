@@ -48,9 +48,9 @@ const commands = {
 const RUNS_MEMBERS =
   /^(start|member|bench|record-release|document:console|test:(?!integration|sim|workerd).+)$/;
 
-/** Runs the projects of one suite of test/vitest.config.ts. */
+/** Runs the projects of one suite of vitest.config.ts. */
 function suite(name, ...flags) {
-  const args = ['run', '--config', 'test/vitest.config.ts', `--project=${name}*`, ...flags];
+  const args = ['run', `--project=${name}*`, ...flags];
   return { program: 'vitest/vitest.mjs', args };
 }
 

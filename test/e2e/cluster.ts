@@ -214,7 +214,7 @@ export class Workshop {
 
 /**
  * The test workers run concurrently, and the port of a killed member is free for a moment, so each
- * worker has its own range. A suite has up to three workers (test/vitest.config.ts), and `.ci/run`
+ * worker has its own range. A suite has up to three workers (vitest.config.ts), and `.ci/run`
  * gives the fourth range to a second suite.
  */
 export const workerNumber =

@@ -3,10 +3,10 @@ import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type TestProjectInlineConfiguration as Project } from 'vitest/config';
 import { BaseSequencer, parseCLI, type TestSpecification } from 'vitest/node';
-import { NIGHTLY_FILES, NIGHTLY_TITLES } from './nightly.ts';
-import { ALL_CASES, QUICK } from './support/cases.ts';
+import { NIGHTLY_FILES, NIGHTLY_TITLES } from './test/nightly.ts';
+import { ALL_CASES, QUICK } from './test/support/cases.ts';
 
-const root = fileURLToPath(new URL('..', import.meta.url));
+const root = fileURLToPath(new URL('.', import.meta.url));
 const { filter, options } = parseCLI(['vitest', ...process.argv.slice(2)], {
   allowUnknownOptions: true,
 });
@@ -67,8 +67,8 @@ function nodeProjects(files: string[]): Project[] {
 
 /** The mutants are projects of their own, so that the seeds run the unchanged source. */
 async function simulatorProjects(): Promise<Project[]> {
-  const { mutantsPlugin } = await import('./mutants/load.ts');
-  const { NAMED_TESTS } = await import('./mutants/named_tests.ts');
+  const { mutantsPlugin } = await import('./test/mutants/load.ts');
+  const { NAMED_TESTS } = await import('./test/mutants/named_tests.ts');
   // `.ci/run` gives these tests only the CPU that others leave.
   const test = { setupFiles, testTimeout: 3_600_000, hookTimeout: 600_000, maxWorkers: 2 };
   const named = {
@@ -108,7 +108,7 @@ const SUITES: Record<string, () => Project[] | Promise<Project[]>> = {
     nodeProjects(inNode.filter((path) => ALL_CASES || filter.length || !isIntegration(path))),
   integration: () => nodeProjects(inNode.filter(isIntegration)),
   sim: simulatorProjects,
-  workerd: async () => (await import('./workerd/projects.ts')).workerdProjects(),
+  workerd: async () => (await import('./test/workerd/projects.ts')).workerdProjects(),
   // They mostly wait, so there may be more of them than cores.
   e2e: () => processes([...filesIn('e2e'), 'test/doors/doors.test.ts'], 3, 120, 30),
   'held-clock': () => processes(filesIn('held_clock'), 1, 80, 80),
@@ -121,9 +121,10 @@ const SUITES: Record<string, () => Project[] | Promise<Project[]>> = {
 
 /** The projects of a suite have its name as a prefix, and no other suite runs beside them. */
 async function projectsOf(suite: string, groupOrder: number): Promise<Project[]> {
-  // Some suites take seconds to prepare, so a run loads only those that it names.
-  const named = [options.project ?? []].flat().map((name) => name.split(/[:*]/)[0]);
-  if (named.length > 0 && !named.includes(suite)) return [];
+  // Some suites take seconds to prepare, so a run loads only those that it names. Without a name,
+  // as in an editor, it has the tests of `npm test`.
+  const named = [options.project ?? 'unit'].flat().map((name) => name.split(/[:*]/)[0]);
+  if (!named.includes(suite)) return [];
   return ((await SUITES[suite]?.()) ?? []).map(({ test, ...project }) => ({
     ...project,
     extends: false,
