@@ -48,6 +48,8 @@ async function importedByTests(): Promise<string[]> {
     ...workerBundle,
     entryPoints: [join(source, '..', 'test', 'workerd', '*.test.ts')],
     packages: 'external',
+    // A test may import a module only to load it.
+    ignoreAnnotations: true,
     outdir: source,
     write: false,
     plugins: [collect],
