@@ -12,6 +12,9 @@ const MANAGERS = [
   { name: 'bun', lock: 'bun.lock', exec: 'bunx' },
 ] as const;
 
+/** What `npm init` writes as the script `test`. */
+export const NO_TEST = 'echo "Error: no test specified" && exit 1';
+
 interface Manifest {
   readonly packageManager?: string;
   readonly scripts?: Readonly<Record<string, string>>;
@@ -21,7 +24,7 @@ interface Manifest {
 
 /** @param userAgent what the package manager that has started this program says about itself */
 export function nextSteps(directory: string, userAgent = ''): string[] {
-  const { packageManager = '', scripts } = manifestOf(directory);
+  const { packageManager = '', scripts, devDependencies = {} } = manifestOf(directory);
   const { name, exec } =
     MANAGERS.find((each) => packageManager.startsWith(`${each.name}@`)) ??
     MANAGERS.find(({ lock }) => existsSync(join(directory, lock))) ??
@@ -30,7 +33,10 @@ export function nextSteps(directory: string, userAgent = ''): string[] {
   const isTyped = existsSync(join(directory, TYPED_CONFIGURATION));
   const tool = usesVite(directory) ? 'vite' : isTyped ? 'cf dev' : null;
   const server = tool === null ? 'edgetcd dev' : (scripts?.['dev'] ?? tool);
-  return [`${name} install`, `${exec} vitest run`, `${exec} ${server}`];
+  const { test = NO_TEST } = scripts ?? {};
+  const vitest = 'vitest' in devDependencies ? [`${exec} vitest run`] : [];
+  const tests = test === NO_TEST ? vitest : [`${name} run test`];
+  return [`${name} install`, ...tests, `${exec} ${server}`];
 }
 
 /** Whether Vite builds the Worker. Wrangler alone then lacks its assets. */
@@ -41,7 +47,7 @@ export function usesVite(directory: string): boolean {
 }
 
 /** Without a valid file, the usual commands apply. */
-function manifestOf(directory: string): Manifest {
+export function manifestOf(directory: string): Manifest {
   try {
     return Object(JSON.parse(withoutMark(readFileSync(join(directory, 'package.json'), 'utf8'))));
   } catch {

@@ -239,9 +239,9 @@ enabled = true
 
   it('names the next steps with the tools of the project', () => {
     apply();
-    expect(nextSteps(directory).join()).toBe('npm install,npx vitest run,npx edgetcd dev');
+    expect(nextSteps(directory).join()).toBe('npm install,npm run test,npx edgetcd dev');
     expect(nextSteps(directory, 'yarn/4.1.0')[0]).toBe('yarn install');
-    const manifest = { devDependencies: { '@cloudflare/vite-plugin': '1' } };
+    const manifest = { devDependencies: { '@cloudflare/vite-plugin': '1', vitest: '4' } };
     write({ 'pnpm-lock.yaml': '', 'package.json': JSON.stringify(manifest) });
     expect(nextSteps(directory, 'npm/11').join()).toBe(
       'pnpm install,pnpm exec vitest run,pnpm exec vite',
@@ -307,6 +307,61 @@ enabled = true
     const { changes, manual } = plan();
     expect(manual).toEqual([expect.stringMatching(reason)]);
     expect(changes.find(({ path }) => path === 'w.js')).toBeUndefined();
+  });
+});
+
+describe.each([
+  ['a Worker', { 'wrangler.toml': 'main = "w.js"', 'w.js': '' }],
+  ['a folder without a Worker', {}],
+])('the tests of %s', (_, worker) => {
+  it.each([
+    ['vite.config.js', 'export default { test: { globals: true } };'],
+    ['vite.config.mts', "import { cloudflareTest } from '@cloudflare/vitest-plugin';"],
+    ['vitest.config.cjs', ''],
+    ['vitest.workspace.json', ''],
+    ['jest.config.js', ''],
+    ['package.json', '{ "scripts": { "test:unit": "node --test" } }'],
+    ['src/deep/price.spec.tsx', ''],
+    ['test/price.js', ''],
+  ])('stay as they are with %s', (path, text) => {
+    write({ ...worker, 'vite.config.js': '', [path]: text });
+    expect(wholePlan().notes).toEqual([expect.stringContaining('testing.md')]);
+    expect(apply().flat().join()).not.toContain('test');
+    expect(read('package.json')).not.toMatch(/vitest|"module"/);
+    expect(nextSteps(directory).join()).not.toContain('vitest');
+  });
+
+  it('are not those of its dependencies', () => {
+    write({ ...worker, 'node_modules/a/a.test.js': '', 'src/latest.js': '' });
+    expect(apply()[0]).toContain('test/edgetcd.test.ts');
+  });
+});
+
+it('adds no test that the root of a workspace would run', () => {
+  write({ 'package.json': '{}', 'vitest.config.ts': '' });
+  write({ 'apps/a/wrangler.toml': 'main = "w.js"', 'apps/a/w.js': '' });
+  const { changes } = planProject(join(directory, 'apps/a'), templateDirectory, '^1');
+  expect(changes.map(({ path }) => path).join()).not.toContain('test');
+});
+
+it.each([
+  {},
+  { 'wrangler.toml': 'main = "w.js"\n[env.staging]' },
+  { 'wrangler.jsonc': '{ "main": "w.js" }' },
+  { 'cloudflare.config.ts': "const rest = { entrypoint: './w.js' };" },
+])('sets the chosen number of members in %j', (files) => {
+  write({ ...files, 'w.js': '' });
+  const chosen = planProject(directory, templateDirectory, '^1', 1);
+  expect(chosen.setsMembers).toBe(true);
+  expect(JSON.stringify(chosen)).toMatch(/ETCD_INITIAL_CLUSTER.{1,30}m1=do:/);
+  expect(JSON.stringify(chosen)).not.toContain('m2=');
+});
+
+it('keeps the members that a project has', () => {
+  apply();
+  expect(planProject(directory, templateDirectory, '^1', 1)).toMatchObject({
+    changes: [],
+    setsMembers: false,
   });
 });
 

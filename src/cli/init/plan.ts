@@ -5,6 +5,9 @@ import { CONFIGURATIONS, TYPED_CONFIGURATION } from '../../node/common/wrangler_
 import { BYTE_ORDER_MARK } from '../../shared/wrangler/read_file.ts';
 import { type Change, ManualEdit } from './change.ts';
 import { exportMember, isPackageEntry, OWN_MAIN, SOURCE } from './main_module.ts';
+import { DEFAULT_MEMBERS, initialCluster } from './members.ts';
+import { NO_TEST } from './next_steps.ts';
+import { hasOwnTests } from './own_tests.ts';
 import { isOperable, ROUTE_BY_HAND, withOwnerRoute } from './owner_route.ts';
 import { fitTemplate, withStartSettings } from './start_settings.ts';
 import { readTypedConfiguration } from './typed_config.ts';
@@ -30,11 +33,8 @@ const FILES = [
   FIRST_TEST,
 ];
 
-/** The development dependencies of that test. The project of a Worker has all others. */
-const FOR_A_WORKER: readonly string[] = ['vitest'];
-
-/** What `npm init` writes as the script `test`. */
-const NO_TEST = 'echo "Error: no test specified" && exit 1';
+const OWN_TESTS =
+  'your tests and their settings stay as they are: node_modules/edgetcd/docs/guide/testing.md shows how to test with a cluster';
 
 /** The fields of a package.json that `npm install` has created. */
 const FRESH: Manifest = { dependencies: {}, devDependencies: {} };
@@ -52,6 +52,8 @@ export interface Plan {
   readonly manual: readonly string[];
   /** What the user should know about the settings that the project has. */
   readonly notes: readonly string[];
+  /** Whether the plan chooses the members. It keeps those that a project already has. */
+  readonly setsMembers: boolean;
 }
 
 /**
@@ -60,7 +62,12 @@ export interface Plan {
  * @param template the directory with the files of a new project
  * @param spec the dependency by which the project gets edgetcd
  */
-export function planProject(directory: string, template: string, spec: string): Plan {
+export function planProject(
+  directory: string,
+  template: string,
+  spec: string,
+  members = DEFAULT_MEMBERS,
+): Plan {
   const changes: Change[] = [];
   const manual: string[] = [];
   const notes: string[] = [];
@@ -81,27 +88,22 @@ export function planProject(directory: string, template: string, spec: string): 
     (path) => read(path) !== null,
   );
   const manifest = fromTemplate('package.json').replace('my-worker', nameOf(directory));
-  const only = configuration === undefined ? null : FOR_A_WORKER;
-  attempt(() => [planManifest(read('package.json'), manifest, only, spec)]);
+  const isWorker = configuration !== undefined;
+  const hasTests = hasOwnTests(directory, isWorker);
+  attempt(() => [planManifest(read('package.json'), manifest, { isWorker, hasTests }, spec)]);
   // The package has it under another name, because npm leaves out files named .gitignore.
   const ignored = existsSync(join(template, 'gitignore')) ? 'gitignore' : '.gitignore';
   attempt(() => [planIgnored(read('.gitignore'), fromTemplate(ignored))]);
   if (configuration === undefined) {
-    const own = read(MAIN);
-    for (const path of FILES.filter((each) => own === null || each !== WORKER_TEST)) {
-      const named = fromTemplate(path).replace('my-worker', nameOf(directory));
-      const content = path === 'wrangler.toml' ? fitTemplate(directory, named) : named;
-      if (read(path) === null) changes.push({ path, content, adds: null });
-    }
-    if (own !== null) attempt(() => [planMain(MAIN, exportMember(MAIN, read), project)]);
-    return { changes, manual, notes };
+    changes.push(...planFiles(project, fromTemplate, members, hasTests));
+    if (read(MAIN) !== null) attempt(() => [planMain(MAIN, exportMember(MAIN, read), project)]);
+    return { changes, manual, notes: hasTests ? [OWN_TESTS] : [], setsMembers: true };
   }
+  let setsMembers = false;
   attempt(() => {
     const text = read(configuration) ?? '';
-    const { change, main, ...rest } =
-      configuration === TYPED_CONFIGURATION
-        ? { ...readTypedConfiguration(text), notes: [] }
-        : withStartSettings(directory, [configuration, text], configureWorker(configuration, text));
+    const { change, main, ...rest } = planConfiguration(directory, configuration, text, members);
+    setsMembers = rest.setsMembers;
     manual.push(...rest.manual);
     notes.push(...rest.notes);
     if (change !== null) changes.push(inOwnForm(change));
@@ -109,9 +111,33 @@ export function planProject(directory: string, template: string, spec: string): 
     const own = configuration === TYPED_CONFIGURATION ? '' : `{ config: '${configuration}' }`;
     const test = fromTemplate(FIRST_TEST).replace("{ config: 'wrangler.toml' }", own);
     const routed = planMain(main, exported, project);
-    return [routed, ...(exported === null ? [] : planFirstTest(read, test))];
+    if (exported !== null && hasTests) notes.push(OWN_TESTS);
+    return [routed, ...(exported === null || hasTests ? [] : planFirstTest(read, test))];
   });
-  return { changes, manual, notes };
+  return { changes, manual, notes, setsMembers };
+}
+
+function planConfiguration(directory: string, path: string, text: string, members: number) {
+  return path === TYPED_CONFIGURATION
+    ? { ...readTypedConfiguration(text, members), notes: [] }
+    : withStartSettings(directory, [path, text], configureWorker(path, text, members));
+}
+
+/** The files of a new project that the directory lacks. */
+function planFiles(
+  { directory, read }: Project,
+  fromTemplate: (path: string) => string,
+  members: number,
+  hasTests: boolean,
+): Change[] {
+  const isWanted = (path: string) =>
+    hasTests ? !path.startsWith('test/') : path !== WORKER_TEST || read(MAIN) === null;
+  return FILES.filter((path) => isWanted(path) && read(path) === null).map((path) => {
+    const content = fromTemplate(path).replace('my-worker', nameOf(directory));
+    if (path !== 'wrangler.toml') return { path, content, adds: null };
+    const sized = content.replace(initialCluster(DEFAULT_MEMBERS), initialCluster(members));
+    return { path, content: fitTemplate(directory, sized), adds: null };
+  });
 }
 
 const MARK = new RegExp(`^${BYTE_ORDER_MARK}`);
@@ -156,11 +182,8 @@ function planMain(main: string | null, exported: Change | null, project: Project
 }
 
 function planFirstTest(read: (path: string) => string | null, content: string): Change[] {
-  if (read(FIRST_TEST) !== null) return [];
   const test = { path: FIRST_TEST, content, adds: null };
-  const has = (name: string) =>
-    ['ts', 'mts', 'js', 'mjs'].some((end) => read(`${name}.config.${end}`) !== null);
-  if (has('vitest') || !has('vite')) return [test];
+  if (['ts', 'mts', 'js', 'mjs'].every((end) => read(`vite.config.${end}`) === null)) return [test];
   const own =
     '// Tests run in Node, without the plugins that build the Worker.\nexport default {};\n';
   return [test, { path: 'vitest.config.ts', content: own, adds: null }];
@@ -184,15 +207,15 @@ function nameOf(directory: string): string {
 
 /**
  * Adds dependencies and scripts, and keeps everything that is there.
- * @param only the development dependencies to add; null adds all, and the scripts
+ * An existing Worker has its own tools, and needs at most a runner for its first test.
  */
 function planManifest(
   text: string | null,
   template: string,
-  only: readonly string[] | null,
+  { isWorker, hasTests }: { readonly isWorker: boolean; readonly hasTests: boolean },
   spec: string,
 ): Change | null {
-  const before = text ?? template.replace('file:../..', spec);
+  const before = text ?? (hasTests ? '{}\n' : template.replace('file:../..', spec));
   const manifest = manifestIn(before);
   const wanted = manifestIn(template);
   const installed = { ...manifest.dependencies, ...manifest.devDependencies };
@@ -207,11 +230,13 @@ function planManifest(
   // A directory that only `npm install` has written to has no modules of another type.
   const isBare = Object.keys(manifest).every((name) => name === 'private' || name in FRESH);
   const added = [
-    ...(isBare && only === null ? [[['type'], 'module'] as const] : []),
-    ...(only === null ? missing('scripts', wanted.scripts, manifest.scripts) : []),
+    ...(isBare && !isWorker && !hasTests ? [[['type'], 'module'] as const] : []),
+    ...missing('scripts', wanted.scripts, manifest.scripts).filter(
+      ([[, name]]) => !isWorker && !(hasTests && name === 'test'),
+    ),
     ...missing('dependencies', { edgetcd: spec }, installed),
-    ...missing('devDependencies', wanted.devDependencies, installed).filter(
-      ([[, name]]) => only === null || only.includes(name),
+    ...missing('devDependencies', wanted.devDependencies, installed).filter(([[, name]]) =>
+      name === 'vitest' ? !hasTests : !isWorker,
     ),
   ];
   if (added.length === 0 && text !== null) return null;

@@ -2,10 +2,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { applyEdits, modify } from 'jsonc-parser';
 import { OWNER_PATTERN } from '../../shared/api/owner_route.ts';
 import { RPC_DATE, SIGNAL_DATE, SIGNAL_FLAG } from '../../shared/config/compatibility.ts';
-import { limits } from '../../shared/config.ts';
 import { parseConfiguration } from '../../shared/wrangler/read_file.ts';
 import { type Change, ManualEdit } from './change.ts';
 import { isBuilt, isPackageEntry, OWN_MAIN } from './main_module.ts';
+import { variablesFor } from './members.ts';
 
 /** The part of a Worker's configuration that the members of the cluster need. */
 interface Configuration {
@@ -40,22 +40,18 @@ export const BINDING: Binding = { name: 'MEMBER', class_name: 'EtcdMember' };
 const MIGRATION = { tag: 'edgetcd', new_sqlite_classes: ['EtcdMember'] };
 /** Instead of the migration: a Worker declares all its classes in one of the two ways. */
 export const DECLARATION = { type: 'durable-object', storage: 'sqlite' };
-export const VARIABLES: Readonly<Record<string, string>> = {
-  ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
-  ETCD_QUOTA_BACKEND_BYTES: String(limits.freePlanPeersQuotaBytes),
-};
 const QUOTA_COMMENT =
   'Fits the Free plan. On the paid one, raise it when `edgetcd doctor` finds the store nearly full.';
 
 const ROUTE = `"${OWNER_PATTERN}" in assets.run_worker_first`;
 
 /** What the user adds to a configuration that this program cannot change. */
-function byHand(configuration: Configuration): string {
+function byHand(configuration: Configuration, members: number): string {
   const json = JSON.stringify;
   const made = declaresClasses(configuration)
     ? `the export ${json({ EtcdMember: DECLARATION })}`
     : `the migration ${json(MIGRATION)}`;
-  return `the binding ${json(BINDING)}, ${made} and the variables ${json(VARIABLES)}`;
+  return `the binding ${json(BINDING)}, ${made} and the variables ${json(variablesFor(members))}`;
 }
 
 function declaresClasses({ exports = {} }: Configuration): boolean {
@@ -83,7 +79,13 @@ interface Missing {
 export function configureWorker(
   path: string,
   text: string,
-): { readonly change: Change | null; readonly main: string | null; readonly manual: string[] } {
+  members: number,
+): {
+  readonly change: Change | null;
+  readonly setsMembers: boolean;
+  readonly main: string | null;
+  readonly manual: string[];
+} {
   const isToml = path.endsWith('.toml');
   const read = (from: string): Configuration => readConfiguration(path, from);
   const before = read(text);
@@ -94,8 +96,9 @@ export function configureWorker(
         'own, as node_modules/edgetcd/docs/guide/frameworks.md describes',
     );
   }
-  const manual = manualSteps(path, before);
-  const missing = missingIn(path, before);
+  const manual = manualSteps(path, before, members);
+  const missing = missingIn(path, before, members);
+  const setsMembers = missing.variables.some(([name]) => name === 'ETCD_INITIAL_CLUSTER');
   const adds = [
     ...(missing.packageEntry ? [`the main module ${OWN_MAIN}`] : []),
     ...(missing.binding ? ['the binding MEMBER'] : []),
@@ -104,17 +107,17 @@ export function configureWorker(
     ...missing.variables.map(([name]) => `the variable ${name}`),
     ...(missing.route ? [ROUTE] : []),
   ].join(', ');
-  if (adds === '') return { change: null, main, manual };
+  if (adds === '') return { change: null, setsMembers, main, manual };
   const { packageEntry } = missing;
   const start = packageEntry === null ? text : text.replace(packageEntry, OWN_MAIN);
   const extension = isToml ? extendToml(start, missing) : extendJson(start, before, missing);
   const content = explainQuota(path, text, extension);
   if (!isDeepStrictEqual(plain(safely(read, content)), plain(extended(before, missing)))) {
     throw new ManualEdit(
-      `${path} has another form than usual: add ${missing.route ? `${ROUTE}, ` : ''}${byHand(before)}, and export EtcdMember from the Worker`,
+      `${path} has another form than usual: add ${missing.route ? `${ROUTE}, ` : ''}${byHand(before, members)}, and export EtcdMember from the Worker`,
     );
   }
-  return { change: { path, content, adds, tips: tipsFor(before, missing) }, main, manual };
+  return { change: { path, content, adds, tips: tipsFor(before) }, setsMembers, main, manual };
 }
 
 /** A file named .json gets no comment, because other programs may read it. */
@@ -124,7 +127,7 @@ function explainQuota(path: string, before: string, text: string): string {
   return text.replace(line, `$1${path.endsWith('.toml') ? '#' : '//'} ${QUOTA_COMMENT}\n$&`);
 }
 
-function tipsFor(configuration: Configuration, { variables }: Missing): string[] {
+function tipsFor(configuration: Configuration): string[] {
   const { observability, compatibility_flags: flags = [] } = configuration;
   const { enabled = observability?.enabled, invocation_logs } = observability?.logs ?? {};
   const logs =
@@ -133,10 +136,7 @@ function tipsFor(configuration: Configuration, { variables }: Missing): string[]
   const signal =
     'add request_signal_passthrough to compatibility_flags, so that a member learns at once that ' +
     'the client of a stream has hung up';
-  const one =
-    'for one member, as fits the Free plan, set ETCD_INITIAL_CLUSTER to "m1=do://m1" before the first deploy';
   return [
-    ...(variables.length > 0 ? [one] : []),
     ...(enabled && invocation_logs !== false ? [logs] : []),
     ...(flags.includes('request_signal_passthrough') ? [] : [signal]),
   ];
@@ -156,7 +156,7 @@ function readConfiguration(path: string, text: string): Configuration {
   }
 }
 
-function manualSteps(path: string, configuration: Configuration): string[] {
+function manualSteps(path: string, configuration: Configuration, members: number): string[] {
   const { compatibility_date: date, compatibility_flags: flags = [], env = {} } = configuration;
   const sections = Object.entries(env).map(([name, each]) => [`env.${name}`, each] as const);
   const { previews } = configuration;
@@ -164,7 +164,9 @@ function manualSteps(path: string, configuration: Configuration): string[] {
     ([name, { durable_objects }]) =>
       durable_objects?.bindings?.some((binding) => binding.name === BINDING.name)
         ? []
-        : [`add to ${name} in ${path}, which inherits none of them: ${byHand(configuration)}`],
+        : [
+            `add to ${name} in ${path}, which inherits none of them: ${byHand(configuration, members)}`,
+          ],
   );
   for (const [name, section] of sections) {
     if (hidesOwnerRoute(section)) steps.push(`add to ${name} in ${path}: ${ROUTE}`);
@@ -187,7 +189,7 @@ function hidesOwnerRoute({ assets }: Configuration): boolean {
   return Array.isArray(paths) && !paths.some(covers);
 }
 
-function missingIn(path: string, configuration: Configuration): Missing {
+function missingIn(path: string, configuration: Configuration, members: number): Missing {
   const { main = null, durable_objects, migrations, exports, vars } = configuration;
   const bound = durable_objects?.bindings?.find(({ name }) => name === BINDING.name);
   if (bound !== undefined && bound.class_name !== BINDING.class_name) {
@@ -204,7 +206,9 @@ function missingIn(path: string, configuration: Configuration): Missing {
     declaration: declaresClasses(configuration) && exports?.['EtcdMember'] === undefined,
     route: hidesOwnerRoute(configuration),
     // A Worker that has the binding may have a cluster already, whose members no variable changes.
-    variables: Object.entries(VARIABLES).filter(([name]) => !bound && vars?.[name] === undefined),
+    variables: Object.entries(variablesFor(members)).filter(
+      ([name]) => !bound && vars?.[name] === undefined,
+    ),
   };
 }
 

@@ -2,11 +2,13 @@ import { once } from 'node:events';
 import { relative, resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { Console } from '../../node/common/console.ts';
+import { oneOf } from '../../node/common/flag_values.ts';
 import { StartError } from '../../node/common/start_error.ts';
 import { packageDirectory, templateDirectory } from '../../node/tools.ts';
 import { type Command, CommandLine } from '../../shared/lib/command.ts';
 import type { Commands, LocalCommand } from '../command.ts';
 import { writeChange } from '../init/change.ts';
+import { DEFAULT_MEMBERS, MEMBER_CHOICES } from '../init/members.ts';
 import { nextSteps } from '../init/next_steps.ts';
 import { packageSpec } from '../init/package_spec.ts';
 import { type Plan, planProject } from '../init/plan.ts';
@@ -19,26 +21,39 @@ const COMMAND: Command = {
     [
       'Flags',
       [
+        {
+          flag: 'members',
+          value: '<count>',
+          fallback: String(DEFAULT_MEMBERS),
+          meaning: '1, 3 or 5 members; 1 fits a small app and the Free plan',
+        },
         { flag: 'yes', meaning: 'Change existing files without asking' },
         { flag: 'dry-run', meaning: 'Only show what would change' },
       ],
     ],
   ],
   notes: ['It never replaces a file. It shows each change, and asks before it changes a file.'],
-  examples: ['npx edgetcd init', 'npx edgetcd init my-worker'],
+  examples: ['npx edgetcd init', 'npx edgetcd init my-worker --members 1'],
 };
 
 export const commands: Commands<LocalCommand> = { init: { ...COMMAND, run } };
+
+const KEPT_MEMBERS =
+  '--members leaves this configuration as it is: before the first deploy, edit ETCD_INITIAL_CLUSTER; ' +
+  'afterwards, use `edgetcd member add` or `edgetcd member remove`';
 
 const console = new Console('info');
 
 async function run(argv: readonly string[]): Promise<void> {
   const line = new CommandLine(COMMAND, argv);
+  const members = line.value('members', (text) => Number(oneOf(text, Object.keys(MEMBER_CHOICES))));
   line.check(1);
   const directory = resolve(line.args[0] ?? '.');
   const spec = packageSpec(packageDirectory, directory);
-  const plan = planProject(directory, templateDirectory, spec);
+  const plan = planProject(directory, templateDirectory, spec, members);
   show(plan);
+  if (plan.setsMembers) console.line(`members ${members}: ${MEMBER_CHOICES[members]}`);
+  else if (line.has('members')) console.warning(KEPT_MEMBERS);
   if (line.isOn('dry-run') || !(await isAgreed(plan, line.isOn('yes')))) return;
   for (const change of plan.changes) writeChange(directory, change);
   const place = relative(process.cwd(), directory);

@@ -1,0 +1,21 @@
+import { limits } from '../../shared/config.ts';
+
+/** The sizes of a new cluster. The prices are rounded from docs/reference/PERFORMANCE.md. */
+export const MEMBER_CHOICES: Readonly<Record<number, string>> = {
+  1: 'about $2 per million cold writes, and fits the Free plan; --members 3 survives an outage, for $20',
+  3: 'about $20 per million cold writes; --members 1 costs $2, and fits the Free plan',
+  5: 'over $20 per million cold writes; --members 1 costs $2, and fits the Free plan',
+};
+
+export const DEFAULT_MEMBERS = 3;
+
+export function initialCluster(members: number): string {
+  return Array.from({ length: members }, (_, i) => `m${i + 1}=do://m${i + 1}`).join();
+}
+
+export function variablesFor(members: number): Readonly<Record<string, string>> {
+  return {
+    ETCD_INITIAL_CLUSTER: initialCluster(members),
+    ETCD_QUOTA_BACKEND_BYTES: String(limits.freePlanPeersQuotaBytes),
+  };
+}
