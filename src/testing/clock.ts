@@ -8,6 +8,12 @@ interface Timer {
 /** Fake timers of a test replace these globals, but the cluster needs the real ones. */
 const real = { nowMs: performance.now.bind(performance), setTimeout, clearTimeout, setImmediate };
 
+const { timeOrigin } = performance;
+const wallMs = () => Math.ceil(timeOrigin + real.nowMs());
+
+/** The real time for catching up. Callers that never pause can make a move slower than real time. */
+const CATCH_UP_MS_MAX = 1_000;
+
 /** The longest delay of a real timer. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -113,6 +119,17 @@ export class ClusterClock implements Clock {
     return work;
   }
 
+  /**
+   * Makes up for the real time during which the clock has stood still. It moves from timer to timer,
+   * because one long jump would end leases and start an election.
+   */
+  catchUp(): Promise<void> {
+    const startMs = wallMs();
+    if (this.nowMs() >= startMs) return Promise.resolve();
+    const isLate = () => wallMs() > startMs + CATCH_UP_MS_MAX;
+    return this.#move(() => startMs, isLate, wallMs);
+  }
+
   /** Keeps the process running, for a request of a client. @returns a function that ends this */
   hold(): () => void {
     if (++this.#holds === 1) this.#wake?.timer.ref();
@@ -139,7 +156,8 @@ export class ClusterClock implements Clock {
     };
   }
 
-  #move(until: () => number, isDone: () => boolean): Promise<void> {
+  /** @param least the earliest time at which a move that runs to its end leaves the clock */
+  #move(until: () => number, isDone: () => boolean, least = () => 0): Promise<void> {
     const moved = this.#moving.then(async () => {
       this.#stillMs = this.nowMs();
       const untilMs = until();
@@ -152,8 +170,9 @@ export class ClusterClock implements Clock {
         this.#timers.shift();
         this.post(next.callback);
       }
-      if (!isDone()) this.#stillMs = untilMs;
-      this.#offsetMs = this.#stillMs - Math.floor(real.nowMs());
+      const realMs = Math.floor(real.nowMs());
+      if (!isDone()) this.#stillMs = Math.max(this.#stillMs, untilMs, least());
+      this.#offsetMs = this.#stillMs - realMs;
       this.#stillMs = null;
       // The real timer was set by the old offset.
       this.#clearWake();

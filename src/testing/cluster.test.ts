@@ -86,6 +86,16 @@ describe('the clock', () => {
     expect(seen).toEqual([...seen].sort((a, b) => a - b));
   });
 
+  it('is not behind real time after a start or a restart', async () => {
+    const cluster = await create({ members: 1 });
+    // The clock counts whole milliseconds.
+    const lagMs = () => performance.timeOrigin + performance.now() - cluster.clock.nowMs() - 2;
+    expect(lagMs()).toBeLessThan(0);
+    await cluster.stop('m1');
+    await cluster.start('m1');
+    expect(lagMs()).toBeLessThan(0);
+  });
+
   it('moves while a client calls without a pause', async () => {
     const cluster = await create();
     const etcd = cluster.client();

@@ -177,7 +177,7 @@ class InProcessCluster implements Cluster {
   }
 
   /** Repeats the attempt until it returns null. @throws Error with what it returned last */
-  #hurry(attempt: () => Promise<string | null>): Promise<void> {
+  async #hurry(attempt: () => Promise<string | null>): Promise<void> {
     const untilMs = this.clock.nowMs() + ELECTION_MS_MAX;
     const work = async (): Promise<void> => {
       for (;;) {
@@ -187,7 +187,8 @@ class InProcessCluster implements Cluster {
         await new Promise<void>((resolve) => this.clock.after(PAUSE_MS, resolve));
       }
     };
-    return this.clock.hurry(work(), 2 * ELECTION_MS_MAX);
+    await this.clock.hurry(work(), 2 * ELECTION_MS_MAX);
+    await this.clock.catchUp();
   }
 
   get #running(): readonly string[] {
