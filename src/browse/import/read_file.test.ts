@@ -36,6 +36,19 @@ async function refusalOf(...args: Parameters<typeof read>): Promise<string> {
   return [error.message, ...error.choices.map((way) => `--${way.option} ${way.value}`)].join(' ');
 }
 
+it.each<[object, ImportOptions, boolean]>([
+  [{ a: { value: '1' } }, { format: 'kv' }, true],
+  [{ a: '1' }, { format: 'kv' }, true],
+  [{ a: '1' }, {}, true],
+  [{ a: '1' }, { format: 'json' }, false],
+  [{ a: 1 }, {}, false],
+  [[{ key: 'a', value: '1' }], { format: 'kv' }, false],
+])('says what an export of Workers KV lacks: %j with %j', async (file, options, isNoted) => {
+  const { count, notes } = await read(JSON.stringify(file, null, 2), options);
+  expect(count).toBe(1);
+  expect(notes).toEqual(isNoted ? [expect.stringMatching(/expir.*metadata.*binary.*copyKV/)] : []);
+});
+
 it('notes values in base64 in lines, which may be an export or come from Consul', async () => {
   const lines = (...values: string[]) =>
     values.map((value, i) => JSON.stringify({ key: `shop/${i}`, value })).join('\n');

@@ -26,6 +26,10 @@ import {
 } from './source.ts';
 import type { Mapping, Tree } from './tree.ts';
 
+const BULK_GET_LACKS =
+  'has no expirations and no metadata, and its binary values are damaged: copyKV of edgetcd/kv ' +
+  'keeps all three, as docs/guide/move-from-kv.md shows';
+
 /** A key that an import writes. */
 export interface FileKey extends Pick<Entry, 'key' | 'value' | 'expiry' | 'metadata'> {
   readonly line: number;
@@ -197,6 +201,9 @@ function checkIsRecords(source: Source, first: Tree, isOnly: boolean, syntax: Fo
 function* entriesOfMaps(source: Source, values: Iterable<Tree>): Generator<Entry, void> {
   for (const value of values) {
     if (value.kind !== 'map') throw source.error(value.at, 'a map of keys must stand here');
+    if (mayBeBulkGet(source, value)) {
+      source.note(value.at, `if this file is from wrangler kv bulk get, it ${BULK_GET_LACKS}`);
+    }
     yield* mapEntries(source, value);
   }
 }
@@ -209,6 +216,7 @@ function* recordsOf(source: Source, values: Iterable<Tree>): Generator<Fields, v
     if (list.kind === 'list') {
       for (const item of list.items()) yield new Fields(source, item);
     } else if (list.kind === 'map' && isBulkGet(source, list)) {
+      source.note(list.at, `the output of wrangler kv bulk get ${BULK_GET_LACKS}`);
       for (const [key, item] of list.members()) {
         const isMissing = (memberOf(item, 'value') ?? item).kind === 'null';
         if (isMissing) source.note(item.at, 'the namespace lacks this key, so it is left out');
@@ -234,6 +242,15 @@ function isBulkGet(source: Source, map: Mapping): boolean {
   if (!hasMember(map, ...VALUE_FIELDS)) return true;
   const reason = 'the object may be one key with its value, or a map of keys';
   throw source.error(map.at, reason, choices('format', 'export', 'json'));
+}
+
+/** Without `--format`, that output reads as any map. Only its layout and its values hint at it. */
+function mayBeBulkGet({ options, text }: Source, map: Mapping): boolean {
+  if (options.format !== undefined || !/^\{\r?\n {2}"/.test(text)) return false;
+  for (const [, item] of map.members()) {
+    if (!['text', 'null'].includes((memberOf(item, 'value') ?? item).kind)) return false;
+  }
+  return true;
 }
 
 /** Whether it is etcd's response to a range request. One without keys has only its header. */
