@@ -170,7 +170,7 @@ function drawLoad(prng: Prng, workload: WorkloadName): Load {
     { calls: between(4, 15), perSecond: between(1, 5) },
     { calls: Math.min(steady, SECONDS_MAX * rate), perSecond: rate },
     { calls: isRare() ? between(200, 1_000) : between(2, 60), perSecond: null },
-    { calls: Math.ceil(steady / 2), perSecond: rate, loops: between(2, 8) },
+    { calls: Math.ceil(steady / 2), perSecond: rate, loops: between(3, 8), keys: 1 },
     together(between(2, 12)),
     together(isRare() ? most : between(6, most)),
   );
@@ -181,15 +181,14 @@ function drawClients(prng: Prng, { calls, loops }: Load) {
   const { oneOf, between, isRare } = diceOf(prng);
   const path = oneOf(...CHOICES.path);
   // Many slow calls in a row would keep the members awake for minutes.
-  const isSlow = calls <= 40 && prng.next() < 0.25;
+  const isSlow = calls <= 40 && prng.next() < (path === 'endpoints' ? 0.4 : 0.15);
   return {
     path,
     credential: path === 'endpoints' ? 'password' : oneOf('role', 'role', 'password'),
-    own:
-      loops > 0
-        ? oneOf('nothing', 'nothing', 'client')
-        : oneOf('client', 'nothing', ...CHOICES.own),
-    bystander: oneOf(calls < 20 ? 'none' : 'same key', ...CHOICES.bystander),
+    // Loops are the workers of one job, beside which the app goes on.
+    own: loops > 0 ? 'nothing' : oneOf('client', 'nothing', ...CHOICES.own),
+    bystander:
+      loops > 0 ? oneOf('same key', 'same key', 'other key') : oneOf('none', ...CHOICES.bystander),
     stream: isRare() ? oneOf('watch', 'observer') : 'none',
     responseMs: isSlow ? oneOf(between(100, 3_000), between(3_000, 4_500)) : 0,
   } satisfies Partial<Scenario>;
