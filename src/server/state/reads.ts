@@ -19,6 +19,7 @@ import {
 } from './deadlines/overdue.ts';
 import { attachedKey, attachmentRange, LEASE_RANGE, type Lease, leaseOfRow } from './lease.ts';
 import { listChanges } from './mvcc/changes.ts';
+import type { KeyMeta } from './mvcc/key_index.ts';
 import { hashKeys, type KvHash } from './mvcc/kv_hash.ts';
 import { Packer } from './mvcc/packed_key_values.ts';
 import { evaluateRange } from './mvcc/range.ts';
@@ -59,6 +60,11 @@ export class Reads {
     assert(isReadOnlyTxn(request), 'a transaction writes outside the log');
     this.#parts.authorizer.checkTxn(caller, request);
     return this.#read((run) => evaluateTxn(run, request));
+  }
+
+  /** The numbers of a key, for the member's own use. The state must not be torn. */
+  summary(key: Uint8Array): KeyMeta | null {
+    return this.#parts.mvcc.summary(key);
   }
 
   /** The changes of keys, newest first. */

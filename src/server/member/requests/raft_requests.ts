@@ -45,6 +45,9 @@ import { GuestLeases } from './guest_leases.ts';
 /** How often a call is proposed, if a change of users or roles is applied before it each time. */
 const AUTH_ATTEMPTS_MAX = 8;
 
+/** Without one of these, the member rejects some writes or drops their idempotency keys. */
+const WRITE_FEATURES = ['idempotencyKeys', 'increment', 'deadlines'] as const;
+
 /** What needs a confirmed read index. */
 export type ReadKind = 'read' | 'keepalive' | 'login';
 
@@ -186,6 +189,24 @@ export class RaftRequests {
     const first = this.#recorded(request, request.value as SentRequest, context);
     // The key of another request says nothing about this one, whose error a client may act on.
     return first?.error?.code === Code.invalidArgument ? null : first;
+  }
+
+  /**
+   * Whether the keys alone would decide the result of this write in the current state, and not a
+   * limit, an alarm, the feature level, a permission or an earlier attempt.
+   */
+  wouldEvaluate(request: CommandRequest, context: CallContext): boolean {
+    const { machine } = this.#node;
+    if (machine.alarms().length > 0 || !this.#quota.admits(request)) return false;
+    if (isLarger(request, this.#config.requestBytesMax)) return false;
+    if (!WRITE_FEATURES.every((feature) => machine.supports(feature))) return false;
+    try {
+      authorize(machine.authorizer, this.#authentication.access.caller(context), request);
+      return this.#recorded(request, request.value as SentRequest, context) === null;
+    } catch (error) {
+      if (error instanceof EtcdError) return false;
+      throw error;
+    }
   }
 
   #recorded(request: CommandRequest, sent: SentRequest, context: CallContext) {

@@ -23,9 +23,11 @@ import {
   validateRange,
   validateTxn,
 } from '../../state/validate.ts';
+import type { WriteCallback } from '../requests/raft_requests.ts';
 import { type Call, frequent, type Route, unary } from '../requests/service.ts';
 import type { RunningMember } from '../running_member.ts';
 import type { StateReader } from '../state_reader.ts';
+import { Races } from './races/races.ts';
 
 type KvResponse = Message & { header?: ResponseHeader | undefined };
 /** Every response of the KV service has a header. */
@@ -66,10 +68,9 @@ export function kvReads(
  * they are proposed, so that invalid ones never reach the log.
  */
 export function kvService(member: RunningMember): Route[] {
+  const races = new Races(member);
   return [
-    ...kvReads(member, (value, call) => {
-      write(member, { case: 'txn', value, encoded: call.encoded }, call);
-    }),
+    ...kvReads(member, (value, call) => races.write(value, call, responder(member, call))),
     frequent(KV.method.put, (value, call) => {
       validatePut(value);
       write(member, { case: 'put', value, encoded: call.encoded }, call);
@@ -131,12 +132,16 @@ function runRead<T extends KvResponse>(
 }
 
 function write(member: RunningMember, command: CommandRequest, call: Call<KvResponse>): void {
-  member.requests.write(command, command.value as Message, call.context, ({ result, error }) => {
+  member.requests.write(command, command.value as Message, call.context, responder(member, call));
+}
+
+function responder(member: RunningMember, call: Call<KvResponse>): WriteCallback {
+  return ({ result, error }) => {
     if (error) return call.fail(error);
     if (result.refusal) return call.fail(result.refusal, true);
     const revision = result.firstRevision ?? result.revision;
     call.respond(withHeader(member, result.response as KvResponse, revision));
-  });
+  };
 }
 
 /**

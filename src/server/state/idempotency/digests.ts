@@ -82,8 +82,8 @@ export class IdempotencyDigests {
     for (const field of plan.fields) {
       const value = setValue(field, message as unknown as Record<string, unknown>);
       if (value === undefined || field.name === omitted) continue;
-      // A retry may reach a member of a release that does not know this field.
-      if (field.name === 'ensure_ttl') continue;
+      // A retry may reach a member of a release that does not know these fields.
+      if (field.name === 'ensure_ttl' || field.name === 'attempt') continue;
       if (!field.repeated) this.#writeField(field, value, omitted);
       else for (const item of value as unknown[]) this.#writeField(field, item, omitted);
     }

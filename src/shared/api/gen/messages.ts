@@ -76,6 +76,7 @@ export interface TxnRequest {
   readonly success: readonly RequestOp[];
   readonly failure: readonly RequestOp[];
   readonly isCopy?: boolean;
+  readonly attempt?: Attempt;
 }
 /** etcdserverpb.Compare */
 export interface Compare {
@@ -107,11 +108,17 @@ export interface IncrementRequest {
   readonly deadlineMs?: number;
   readonly ensureTtl: boolean;
 }
+/** etcdserverpb.Attempt */
+export interface Attempt {
+  readonly pausedMs: number;
+  readonly timeoutMs: number;
+}
 /** etcdserverpb.TxnResponse */
 export interface TxnResponse {
   readonly header?: ResponseHeader;
   readonly succeeded: boolean;
   readonly responses: readonly ResponseOp[];
+  readonly backoff?: Backoff;
 }
 /** etcdserverpb.ResponseOp */
 export interface ResponseOp {
@@ -125,6 +132,11 @@ export interface ResponseOp {
 export interface IncrementResponse {
   readonly header?: ResponseHeader;
   readonly value: bigint;
+}
+/** etcdserverpb.Backoff */
+export interface Backoff {
+  readonly pauseMs: number;
+  readonly isOverloaded: boolean;
 }
 /** etcdserverpb.CompactionRequest */
 export interface CompactionRequest {
@@ -841,13 +853,15 @@ PutRequest key=1b value=2b lease=3i prev_kv=4t ignore_value=5t ignore_lease=6t t
 PutResponse header=1?@ResponseHeader prev_kv=2?@KeyValue
 DeleteRangeRequest key=1b range_end=2b prev_kv=3t
 DeleteRangeResponse header=1?@ResponseHeader deleted=2n prev_kvs=3*@KeyValue
-TxnRequest compare=1*@Compare success=2*@RequestOp failure=3*@RequestOp is_copy=1000?t
+TxnRequest compare=1*@Compare success=2*@RequestOp failure=3*@RequestOp is_copy=1000?t attempt=1001?@Attempt
 Compare result=1#CompareCompareResult target=2#CompareCompareTarget key=3b version=4?n create_revision=5?n mod_revision=6?n value=7?b lease=8?i range_end=64b
 RequestOp request_range=1?@RangeRequest request_put=2?@PutRequest request_delete_range=3?@DeleteRangeRequest request_txn=4?@TxnRequest request_increment=15?@IncrementRequest
 IncrementRequest key=1b by=2?i min=3?i max=4?i ttl=5n deadline_ms=6?n ensure_ttl=7t
-TxnResponse header=1?@ResponseHeader succeeded=2t responses=3*@ResponseOp
+Attempt paused_ms=1n timeout_ms=2n
+TxnResponse header=1?@ResponseHeader succeeded=2t responses=3*@ResponseOp backoff=1000?@Backoff
 ResponseOp response_range=1?@RangeResponse response_put=2?@PutResponse response_delete_range=3?@DeleteRangeResponse response_txn=4?@TxnResponse response_increment=15?@IncrementResponse
 IncrementResponse header=1?@ResponseHeader value=2i
+Backoff pause_ms=1n is_overloaded=2t
 CompactionRequest revision=1n physical=2t
 CompactionResponse header=1?@ResponseHeader
 WatchRequest create_request=1?@WatchCreateRequest cancel_request=2?@WatchCancelRequest progress_request=3?@WatchProgressRequest

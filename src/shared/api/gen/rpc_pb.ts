@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file rpc.proto.
  */
 export const file_rpc: GenFile = /*@__PURE__*/
-  fileDesc('{"dependency":[],"messageType":[{"field":[{"jsonName":"clusterId","name":"cluster_id","number":1,"label":1,"type":4},{"jsonName":"memberId","name":"member_id","number":2,"label":1,"type":4},{"jsonName":"revision","name":"revision","number":3,"label":1,"type":3},{"jsonName":"raftTerm","name":"raft_term","number":4,"label":1,"type":4}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"ResponseHeader"},{"field":[{"jsonName":"key","name":"key","number":1,"label":1,"type":12},{"jsonName":"rangeEnd","name":"range_end","number":2,"label":1,"type":12},{"jsonName":"limit","name":"limit","number":3,"label":1,"type":3},{"jsonName":"revision","name":"revision","number":4,"label":1,"type":3},{"jsonName":"sortOrder","name":"sort_order","number":5,"label":1,"type":14,"typeName":".etcdserverpb.RangeRequest.SortOrder"},{"jsonName":"sortTarget","name":"sort_target","number":6,"label":1,"type":14,"typeName":".etcdserverpb.RangeRequest.SortTarget"},{"jsonName":"serializable","name":"serializable","number":7,"label":1,"type":8},{"jsonName":"keysOnly","name":"keys_only","number":8,"label":1,"type":8},{"jsonName":"countOnly","name":"count_only","number":9,"label":1,"type":8},{"jsonName":"minModRevision","name":"min_mod_revision","number":10,"label":1,"type":3},{"jsonName":"maxModRevision","name":"max_mod_revision","number":11,"label":1,"type":3},{"jsonName":"minCreateRevision","name":"min_create_revision","number":12,"label":1,"type":3},{"jsonName":"maxCreateRevision","name":"max_create_revision","number":13,"label":1,"type":3},{"jsonName":"withoutCount","name":"without_count","number":1000,"label":1,"type":8},{"jsonName":"withDeadlines","name":"with_deadlines","number":1001,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[{"value":[{"name":"NONE","number":0},{"name":"ASCEND","number":1},{"name":"DESCEND","number":2}],"name":"SortOrder"},{"value":[{"name":"KEY","number":0},{"name":"VERSION","number":1},{"name":"CREATE","number":2},{"name":"MOD","number":3},{"name":"VALUE","number":4}],"name":"SortTarget"}],"oneofDecl":[],"name":"RangeRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"kvs","name":"kvs","number":2,"label":3,"type":11,"typeName":".mvccpb.KeyValue"},{"jsonName":"more","name":"more","number":3,"label":1,"type":8},{"jsonName":"count","name":"count","number":4,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"RangeResponse"},{"field":[{"jsonName":"rangeResponse","name":"range_response","number":1,"label":1,"type":11,"typeName":".etcdserverpb.RangeResponse"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"RangeStreamResponse"},{"field":[{"jsonName":"key","name":"key","number":1,"label":1,"type":12},{"jsonName":"value","name":"value","number":2,"label":1,"type":12},{"jsonName":"lease","name":"lease","number":3,"label":1,"type":3},{"jsonName":"prevKv","name":"prev_kv","number":4,"label":1,"type":8},{"jsonName":"ignoreValue","name":"ignore_value","number":5,"label":1,"type":8},{"jsonName":"ignoreLease","name":"ignore_lease","number":6,"label":1,"type":8},{"jsonName":"ttl","name":"ttl","number":1000,"label":1,"type":3},{"jsonName":"ttlMs","name":"ttl_ms","number":1001,"label":1,"type":3},{"jsonName":"deadlineMs","name":"deadline_ms","number":1002,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"PutRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"prevKv","name":"prev_kv","number":2,"label":1,"type":11,"typeName":".mvccpb.KeyValue"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"PutResponse"},{"field":[{"jsonName":"key","name":"key","number":1,"label":1,"type":12},{"jsonName":"rangeEnd","name":"range_end","number":2,"label":1,"type":12},{"jsonName":"prevKv","name":"prev_kv","number":3,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"DeleteRangeRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"deleted","name":"deleted","number":2,"label":1,"type":3},{"jsonName":"prevKvs","name":"prev_kvs","number":3,"label":3,"type":11,"typeName":".mvccpb.KeyValue"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"DeleteRangeResponse"},{"field":[{"jsonName":"key","name":"key","number":1,"label":1,"type":12},{"jsonName":"by","name":"by","number":2,"label":1,"type":3,"oneofIndex":0},{"jsonName":"min","name":"min","number":3,"label":1,"type":3,"oneofIndex":1},{"jsonName":"max","name":"max","number":4,"label":1,"type":3,"oneofIndex":2},{"jsonName":"ttl","name":"ttl","number":5,"label":1,"type":3},{"jsonName":"deadlineMs","name":"deadline_ms","number":6,"label":1,"type":3},{"jsonName":"ensureTtl","name":"ensure_ttl","number":7,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[{"name":"step"},{"name":"lower_bound"},{"name":"upper_bound"}],"name":"IncrementRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"value","name":"value","number":2,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"IncrementResponse"},{"field":[{"jsonName":"requestRange","name":"request_range","number":1,"label":1,"type":11,"typeName":".etcdserverpb.RangeRequest","oneofIndex":0},{"jsonName":"requestPut","name":"request_put","number":2,"label":1,"type":11,"typeName":".etcdserverpb.PutRequest","oneofIndex":0},{"jsonName":"requestDeleteRange","name":"request_delete_range","number":3,"label":1,"type":11,"typeName":".etcdserverpb.DeleteRangeRequest","oneofIndex":0},{"jsonName":"requestTxn","name":"request_txn","number":4,"label":1,"type":11,"typeName":".etcdserverpb.TxnRequest","oneofIndex":0},{"jsonName":"requestIncrement","name":"request_increment","number":15,"label":1,"type":11,"typeName":".etcdserverpb.IncrementRequest","oneofIndex":0}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[{"name":"request"}],"name":"RequestOp"},{"field":[{"jsonName":"responseRange","name":"response_range","number":1,"label":1,"type":11,"typeName":".etcdserverpb.RangeResponse","oneofIndex":0},{"jsonName":"responsePut","name":"response_put","number":2,"label":1,"type":11,"typeName":".etcdserverpb.PutResponse","oneofIndex":0},{"jsonName":"responseDeleteRange","name":"response_delete_range","number":3,"label":1,"type":11,"typeName":".etcdserverpb.DeleteRangeResponse","oneofIndex":0},{"jsonName":"responseTxn","name":"response_txn","number":4,"label":1,"type":11,"typeName":".etcdserverpb.TxnResponse","oneofIndex":0},{"jsonName":"responseIncrement","name":"response_increment","number":15,"label":1,"type":11,"typeName":".etcdserverpb.IncrementResponse","oneofIndex":0}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[{"name":"response"}],"name":"ResponseOp"},{"field":[{"jsonName":"result","name":"result","number":1,"label":1,"type":14,"typeName":".etcdserverpb.Compare.CompareResult"},{"jsonName":"target","name":"target","number":2,"label":1,"type":14,"typeName":".etcdserverpb.Compare.CompareTarget"},{"jsonName":"key","name":"key","number":3,"label":1,"type":12},{"jsonName":"version","name":"version","number":4,"label":1,"type":3,"oneofIndex":0},{"jsonName":"createRevision","name":"create_revision","number":5,"label":1,"type":3,"oneofIndex":0},{"jsonName":"modRevision","name":"mod_revision","number":6,"label":1,"type":3,"oneofIndex":0},{"jsonName":"value","name":"value","number":7,"label":1,"type":12,"oneofIndex":0},{"jsonName":"lease","name":"lease","number":8,"label":1,"type":3,"oneofIndex":0},{"jsonName":"rangeEnd","name":"range_end","number":64,"label":1,"type":12}],"extension":[],"nestedType":[],"enumType":[{"value":[{"name":"EQUAL","number":0},{"name":"GREATER","number":1},{"name":"LESS","number":2},{"name":"NOT_EQUAL","number":3}],"name":"CompareResult"},{"value":[{"name":"VERSION","number":0},{"name":"CREATE","number":1},{"name":"MOD","number":2},{"name":"VALUE","number":3},{"name":"LEASE","number":4}],"name":"CompareTarget"}],"oneofDecl":[{"name":"target_union"}],"name":"Compare"},{"field":[{"jsonName":"compare","name":"compare","number":1,"label":3,"type":11,"typeName":".etcdserverpb.Compare"},{"jsonName":"success","name":"success","number":2,"label":3,"type":11,"typeName":".etcdserverpb.RequestOp"},{"jsonName":"failure","name":"failure","number":3,"label":3,"type":11,"typeName":".etcdserverpb.RequestOp"},{"jsonName":"isCopy","name":"is_copy","number":1000,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"TxnRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"succeeded","name":"succeeded","number":2,"label":1,"type":8},{"jsonName":"responses","name":"responses","number":3,"label":3,"type":11,"typeName":".etcdserverpb.ResponseOp"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"TxnResponse"},{"field":[{"jsonName":"revision","name":"revision","number":1,"label":1,"type":3},{"jsonName":"physical","name":"physical","number":2,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"CompactionRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"CompactionResponse"},{"field":[{"jsonName":"createRequest","name":"create_request","number":1,"label":1,"type":11,"typeName":".etcdserverpb.WatchCreateRequest","oneofIndex":0},{"jsonName":"cancelRequest","name":"cancel_request","number":2,"label":1,"type":11,"typeName":".etcdserverpb.WatchCancelRequest","oneofIndex":0},{"jsonName":"progressRequest","name":"progress_request","number":3,"label":1,"type":11,"typeName":".etcdserverpb.WatchProgressRequest","oneofIndex":0}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[{"name":"request_union"}],"name":"WatchRequest"},{"field":[{"jsonName":"key","name":"key","number":1,"label":1,"type":12},{"jsonName":"rangeEnd","name":"range_end","number":2,"label":1,"type":12},{"jsonName":"startRevision","name":"start_revision","number":3,"label":1,"type":3},{"jsonName":"progressNotify","name":"progress_notify","number":4,"label":1,"type":8},{"jsonName":"filters","name":"filters","number":5,"label":3,"type":14,"typeName":".etcdserverpb.WatchCreateRequest.FilterType"},{"jsonName":"prevKv","name":"prev_kv","number":6,"label":1,"type":8},{"jsonName":"watchId","name":"watch_id","number":7,"label":1,"type":3},{"jsonName":"fragment","name":"fragment","number":8,"label":1,"type":8},{"jsonName":"withDeadlines","name":"with_deadlines","number":1001,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[{"value":[{"name":"NOPUT","number":0},{"name":"NODELETE","number":1}],"name":"FilterType"}],"oneofDecl":[],"name":"WatchCreateRequest"},{"field":[{"jsonName":"watchId","name":"watch_id","number":1,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"WatchCancelRequest"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"WatchProgressRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"watchId","name":"watch_id","number":2,"label":1,"type":3},{"jsonName":"created","name":"created","number":3,"label":1,"type":8},{"jsonName":"canceled","name":"canceled","number":4,"label":1,"type":8},{"jsonName":"compactRevision","name":"compact_revision","number":5,"label":1,"type":3},{"jsonName":"cancelReason","name":"cancel_reason","number":6,"label":1,"type":9},{"jsonName":"fragment","name":"fragment","number":7,"label":1,"type":8},{"jsonName":"events","name":"events","number":11,"label":3,"type":11,"typeName":".mvccpb.Event"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"WatchResponse"},{"field":[{"jsonName":"TTL","name":"TTL","number":1,"label":1,"type":3},{"jsonName":"ID","name":"ID","number":2,"label":1,"type":3},{"jsonName":"contender","name":"contender","number":1000,"label":1,"type":11,"typeName":".etcdserverpb.Contender"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseGrantRequest"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":12},{"jsonName":"timeoutMs","name":"timeout_ms","number":2,"label":1,"type":13}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"Contender"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"ID","name":"ID","number":2,"label":1,"type":3},{"jsonName":"TTL","name":"TTL","number":3,"label":1,"type":3},{"jsonName":"error","name":"error","number":4,"label":1,"type":9},{"jsonName":"mayRetry","name":"may_retry","number":1000,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseGrantResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseRevokeRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseRevokeResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseKeepAliveRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"ID","name":"ID","number":2,"label":1,"type":3},{"jsonName":"TTL","name":"TTL","number":3,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseKeepAliveResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":3},{"jsonName":"keys","name":"keys","number":2,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseTimeToLiveRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"ID","name":"ID","number":2,"label":1,"type":3},{"jsonName":"TTL","name":"TTL","number":3,"label":1,"type":3},{"jsonName":"grantedTTL","name":"grantedTTL","number":4,"label":1,"type":3},{"jsonName":"keys","name":"keys","number":5,"label":3,"type":12}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseTimeToLiveResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseLeasesRequest"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseStatus"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"leases","name":"leases","number":2,"label":3,"type":11,"typeName":".etcdserverpb.LeaseStatus"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseLeasesResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":4},{"jsonName":"name","name":"name","number":2,"label":1,"type":9},{"jsonName":"peerURLs","name":"peerURLs","number":3,"label":3,"type":9},{"jsonName":"clientURLs","name":"clientURLs","number":4,"label":3,"type":9},{"jsonName":"isLearner","name":"isLearner","number":5,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"Member"},{"field":[{"jsonName":"peerURLs","name":"peerURLs","number":1,"label":3,"type":9},{"jsonName":"isLearner","name":"isLearner","number":2,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberAddRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"member","name":"member","number":2,"label":1,"type":11,"typeName":".etcdserverpb.Member"},{"jsonName":"members","name":"members","number":3,"label":3,"type":11,"typeName":".etcdserverpb.Member"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberAddResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":4}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberRemoveRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"members","name":"members","number":2,"label":3,"type":11,"typeName":".etcdserverpb.Member"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberRemoveResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":4},{"jsonName":"peerURLs","name":"peerURLs","number":2,"label":3,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberUpdateRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"members","name":"members","number":2,"label":3,"type":11,"typeName":".etcdserverpb.Member"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberUpdateResponse"},{"field":[{"jsonName":"linearizable","name":"linearizable","number":1,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberListRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"members","name":"members","number":2,"label":3,"type":11,"typeName":".etcdserverpb.Member"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberListResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":4}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberPromoteRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"members","name":"members","number":2,"label":3,"type":11,"typeName":".etcdserverpb.Member"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberPromoteResponse"},{"field":[{"jsonName":"action","name":"action","number":1,"label":1,"type":14,"typeName":".etcdserverpb.AlarmRequest.AlarmAction"},{"jsonName":"memberID","name":"memberID","number":2,"label":1,"type":4},{"jsonName":"alarm","name":"alarm","number":3,"label":1,"type":14,"typeName":".etcdserverpb.AlarmType"}],"extension":[],"nestedType":[],"enumType":[{"value":[{"name":"GET","number":0},{"name":"ACTIVATE","number":1},{"name":"DEACTIVATE","number":2}],"name":"AlarmAction"}],"oneofDecl":[],"name":"AlarmRequest"},{"field":[{"jsonName":"memberID","name":"memberID","number":1,"label":1,"type":4},{"jsonName":"alarm","name":"alarm","number":2,"label":1,"type":14,"typeName":".etcdserverpb.AlarmType"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AlarmMember"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"alarms","name":"alarms","number":2,"label":3,"type":11,"typeName":".etcdserverpb.AlarmMember"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AlarmResponse"},{"field":[{"jsonName":"memberID","name":"memberID","number":1000,"label":1,"type":4},{"jsonName":"agoMs","name":"ago_ms","number":1001,"label":1,"type":13}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"StatusRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"version","name":"version","number":2,"label":1,"type":9},{"jsonName":"dbSize","name":"dbSize","number":3,"label":1,"type":3},{"jsonName":"leader","name":"leader","number":4,"label":1,"type":4},{"jsonName":"raftIndex","name":"raftIndex","number":5,"label":1,"type":4},{"jsonName":"raftTerm","name":"raftTerm","number":6,"label":1,"type":4},{"jsonName":"raftAppliedIndex","name":"raftAppliedIndex","number":7,"label":1,"type":4},{"jsonName":"errors","name":"errors","number":8,"label":3,"type":9},{"jsonName":"dbSizeInUse","name":"dbSizeInUse","number":9,"label":1,"type":3},{"jsonName":"isLearner","name":"isLearner","number":10,"label":1,"type":8},{"jsonName":"storageVersion","name":"storageVersion","number":11,"label":1,"type":9},{"jsonName":"dbSizeQuota","name":"dbSizeQuota","number":12,"label":1,"type":3},{"jsonName":"downgradeInfo","name":"downgradeInfo","number":13,"label":1,"type":11,"typeName":".etcdserverpb.DowngradeInfo"},{"jsonName":"earlierRevision","name":"earlier_revision","number":1000,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"StatusResponse"},{"field":[{"jsonName":"enabled","name":"enabled","number":1,"label":1,"type":8},{"jsonName":"targetVersion","name":"targetVersion","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"DowngradeInfo"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"DefragmentRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"DefragmentResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"HashRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"hash","name":"hash","number":2,"label":1,"type":13}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"HashResponse"},{"field":[{"jsonName":"revision","name":"revision","number":1,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"HashKVRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"hash","name":"hash","number":2,"label":1,"type":13},{"jsonName":"compactRevision","name":"compact_revision","number":3,"label":1,"type":3},{"jsonName":"hashRevision","name":"hash_revision","number":4,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"HashKVResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"SnapshotRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"remainingBytes","name":"remaining_bytes","number":2,"label":1,"type":4},{"jsonName":"blob","name":"blob","number":3,"label":1,"type":12},{"jsonName":"version","name":"version","number":4,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"SnapshotResponse"},{"field":[{"jsonName":"targetID","name":"targetID","number":1,"label":1,"type":4},{"jsonName":"forward","name":"forward","number":1000,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MoveLeaderRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MoveLeaderResponse"},{"field":[{"jsonName":"action","name":"action","number":1,"label":1,"type":14,"typeName":".etcdserverpb.DowngradeRequest.DowngradeAction"},{"jsonName":"version","name":"version","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[{"value":[{"name":"VALIDATE","number":0},{"name":"ENABLE","number":1},{"name":"CANCEL","number":2}],"name":"DowngradeAction"}],"oneofDecl":[],"name":"DowngradeRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"version","name":"version","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"DowngradeResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthEnableRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthEnableResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthDisableRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthDisableResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthStatusRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"enabled","name":"enabled","number":2,"label":1,"type":8},{"jsonName":"authRevision","name":"authRevision","number":3,"label":1,"type":4}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthStatusResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9},{"jsonName":"password","name":"password","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthenticateRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"token","name":"token","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthenticateResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9},{"jsonName":"password","name":"password","number":2,"label":1,"type":9},{"jsonName":"options","name":"options","number":3,"label":1,"type":11,"typeName":".authpb.UserAddOptions"},{"jsonName":"hashedPassword","name":"hashedPassword","number":4,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserAddRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserAddResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserGetRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"roles","name":"roles","number":2,"label":3,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserGetResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserListRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"users","name":"users","number":2,"label":3,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserListResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserDeleteRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserDeleteResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9},{"jsonName":"password","name":"password","number":2,"label":1,"type":9},{"jsonName":"hashedPassword","name":"hashedPassword","number":3,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserChangePasswordRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserChangePasswordResponse"},{"field":[{"jsonName":"user","name":"user","number":1,"label":1,"type":9},{"jsonName":"role","name":"role","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserGrantRoleRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserGrantRoleResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9},{"jsonName":"role","name":"role","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserRevokeRoleRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserRevokeRoleResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleAddRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleAddResponse"},{"field":[{"jsonName":"role","name":"role","number":1,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleGetRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"perm","name":"perm","number":2,"label":3,"type":11,"typeName":".authpb.Permission"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleGetResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleListRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"roles","name":"roles","number":2,"label":3,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleListResponse"},{"field":[{"jsonName":"role","name":"role","number":1,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleDeleteRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleDeleteResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9},{"jsonName":"perm","name":"perm","number":2,"label":1,"type":11,"typeName":".authpb.Permission"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleGrantPermissionRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleGrantPermissionResponse"},{"field":[{"jsonName":"role","name":"role","number":1,"label":1,"type":9},{"jsonName":"key","name":"key","number":2,"label":1,"type":12},{"jsonName":"rangeEnd","name":"range_end","number":3,"label":1,"type":12}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleRevokePermissionRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleRevokePermissionResponse"}],"enumType":[{"value":[{"name":"NONE","number":0},{"name":"NOSPACE","number":1},{"name":"CORRUPT","number":2}],"name":"AlarmType"}],"service":[{"method":[{"name":"Range","inputType":".etcdserverpb.RangeRequest","outputType":".etcdserverpb.RangeResponse"},{"name":"RangeStream","inputType":".etcdserverpb.RangeRequest","outputType":".etcdserverpb.RangeStreamResponse","serverStreaming":true},{"name":"Put","inputType":".etcdserverpb.PutRequest","outputType":".etcdserverpb.PutResponse"},{"name":"DeleteRange","inputType":".etcdserverpb.DeleteRangeRequest","outputType":".etcdserverpb.DeleteRangeResponse"},{"name":"Txn","inputType":".etcdserverpb.TxnRequest","outputType":".etcdserverpb.TxnResponse"},{"name":"Compact","inputType":".etcdserverpb.CompactionRequest","outputType":".etcdserverpb.CompactionResponse"}],"name":"KV"},{"method":[{"name":"Watch","inputType":".etcdserverpb.WatchRequest","outputType":".etcdserverpb.WatchResponse","clientStreaming":true,"serverStreaming":true}],"name":"Watch"},{"method":[{"name":"LeaseGrant","inputType":".etcdserverpb.LeaseGrantRequest","outputType":".etcdserverpb.LeaseGrantResponse"},{"name":"LeaseRevoke","inputType":".etcdserverpb.LeaseRevokeRequest","outputType":".etcdserverpb.LeaseRevokeResponse"},{"name":"LeaseKeepAlive","inputType":".etcdserverpb.LeaseKeepAliveRequest","outputType":".etcdserverpb.LeaseKeepAliveResponse","clientStreaming":true,"serverStreaming":true},{"name":"LeaseTimeToLive","inputType":".etcdserverpb.LeaseTimeToLiveRequest","outputType":".etcdserverpb.LeaseTimeToLiveResponse"},{"name":"LeaseLeases","inputType":".etcdserverpb.LeaseLeasesRequest","outputType":".etcdserverpb.LeaseLeasesResponse"}],"name":"Lease"},{"method":[{"name":"MemberAdd","inputType":".etcdserverpb.MemberAddRequest","outputType":".etcdserverpb.MemberAddResponse"},{"name":"MemberRemove","inputType":".etcdserverpb.MemberRemoveRequest","outputType":".etcdserverpb.MemberRemoveResponse"},{"name":"MemberUpdate","inputType":".etcdserverpb.MemberUpdateRequest","outputType":".etcdserverpb.MemberUpdateResponse"},{"name":"MemberList","inputType":".etcdserverpb.MemberListRequest","outputType":".etcdserverpb.MemberListResponse"},{"name":"MemberPromote","inputType":".etcdserverpb.MemberPromoteRequest","outputType":".etcdserverpb.MemberPromoteResponse"}],"name":"Cluster"},{"method":[{"name":"Alarm","inputType":".etcdserverpb.AlarmRequest","outputType":".etcdserverpb.AlarmResponse"},{"name":"Status","inputType":".etcdserverpb.StatusRequest","outputType":".etcdserverpb.StatusResponse"},{"name":"Defragment","inputType":".etcdserverpb.DefragmentRequest","outputType":".etcdserverpb.DefragmentResponse"},{"name":"Hash","inputType":".etcdserverpb.HashRequest","outputType":".etcdserverpb.HashResponse"},{"name":"HashKV","inputType":".etcdserverpb.HashKVRequest","outputType":".etcdserverpb.HashKVResponse"},{"name":"Snapshot","inputType":".etcdserverpb.SnapshotRequest","outputType":".etcdserverpb.SnapshotResponse","serverStreaming":true},{"name":"MoveLeader","inputType":".etcdserverpb.MoveLeaderRequest","outputType":".etcdserverpb.MoveLeaderResponse"},{"name":"Downgrade","inputType":".etcdserverpb.DowngradeRequest","outputType":".etcdserverpb.DowngradeResponse"}],"name":"Maintenance"},{"method":[{"name":"AuthEnable","inputType":".etcdserverpb.AuthEnableRequest","outputType":".etcdserverpb.AuthEnableResponse"},{"name":"AuthDisable","inputType":".etcdserverpb.AuthDisableRequest","outputType":".etcdserverpb.AuthDisableResponse"},{"name":"AuthStatus","inputType":".etcdserverpb.AuthStatusRequest","outputType":".etcdserverpb.AuthStatusResponse"},{"name":"Authenticate","inputType":".etcdserverpb.AuthenticateRequest","outputType":".etcdserverpb.AuthenticateResponse"},{"name":"UserAdd","inputType":".etcdserverpb.AuthUserAddRequest","outputType":".etcdserverpb.AuthUserAddResponse"},{"name":"UserGet","inputType":".etcdserverpb.AuthUserGetRequest","outputType":".etcdserverpb.AuthUserGetResponse"},{"name":"UserList","inputType":".etcdserverpb.AuthUserListRequest","outputType":".etcdserverpb.AuthUserListResponse"},{"name":"UserDelete","inputType":".etcdserverpb.AuthUserDeleteRequest","outputType":".etcdserverpb.AuthUserDeleteResponse"},{"name":"UserChangePassword","inputType":".etcdserverpb.AuthUserChangePasswordRequest","outputType":".etcdserverpb.AuthUserChangePasswordResponse"},{"name":"UserGrantRole","inputType":".etcdserverpb.AuthUserGrantRoleRequest","outputType":".etcdserverpb.AuthUserGrantRoleResponse"},{"name":"UserRevokeRole","inputType":".etcdserverpb.AuthUserRevokeRoleRequest","outputType":".etcdserverpb.AuthUserRevokeRoleResponse"},{"name":"RoleAdd","inputType":".etcdserverpb.AuthRoleAddRequest","outputType":".etcdserverpb.AuthRoleAddResponse"},{"name":"RoleGet","inputType":".etcdserverpb.AuthRoleGetRequest","outputType":".etcdserverpb.AuthRoleGetResponse"},{"name":"RoleList","inputType":".etcdserverpb.AuthRoleListRequest","outputType":".etcdserverpb.AuthRoleListResponse"},{"name":"RoleDelete","inputType":".etcdserverpb.AuthRoleDeleteRequest","outputType":".etcdserverpb.AuthRoleDeleteResponse"},{"name":"RoleGrantPermission","inputType":".etcdserverpb.AuthRoleGrantPermissionRequest","outputType":".etcdserverpb.AuthRoleGrantPermissionResponse"},{"name":"RoleRevokePermission","inputType":".etcdserverpb.AuthRoleRevokePermissionRequest","outputType":".etcdserverpb.AuthRoleRevokePermissionResponse"}],"name":"Auth"}],"extension":[],"name":"rpc.proto","package":"etcdserverpb","syntax":"proto3"}', [file_auth, file_kv]);
+  fileDesc('{"dependency":[],"messageType":[{"field":[{"jsonName":"clusterId","name":"cluster_id","number":1,"label":1,"type":4},{"jsonName":"memberId","name":"member_id","number":2,"label":1,"type":4},{"jsonName":"revision","name":"revision","number":3,"label":1,"type":3},{"jsonName":"raftTerm","name":"raft_term","number":4,"label":1,"type":4}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"ResponseHeader"},{"field":[{"jsonName":"key","name":"key","number":1,"label":1,"type":12},{"jsonName":"rangeEnd","name":"range_end","number":2,"label":1,"type":12},{"jsonName":"limit","name":"limit","number":3,"label":1,"type":3},{"jsonName":"revision","name":"revision","number":4,"label":1,"type":3},{"jsonName":"sortOrder","name":"sort_order","number":5,"label":1,"type":14,"typeName":".etcdserverpb.RangeRequest.SortOrder"},{"jsonName":"sortTarget","name":"sort_target","number":6,"label":1,"type":14,"typeName":".etcdserverpb.RangeRequest.SortTarget"},{"jsonName":"serializable","name":"serializable","number":7,"label":1,"type":8},{"jsonName":"keysOnly","name":"keys_only","number":8,"label":1,"type":8},{"jsonName":"countOnly","name":"count_only","number":9,"label":1,"type":8},{"jsonName":"minModRevision","name":"min_mod_revision","number":10,"label":1,"type":3},{"jsonName":"maxModRevision","name":"max_mod_revision","number":11,"label":1,"type":3},{"jsonName":"minCreateRevision","name":"min_create_revision","number":12,"label":1,"type":3},{"jsonName":"maxCreateRevision","name":"max_create_revision","number":13,"label":1,"type":3},{"jsonName":"withoutCount","name":"without_count","number":1000,"label":1,"type":8},{"jsonName":"withDeadlines","name":"with_deadlines","number":1001,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[{"value":[{"name":"NONE","number":0},{"name":"ASCEND","number":1},{"name":"DESCEND","number":2}],"name":"SortOrder"},{"value":[{"name":"KEY","number":0},{"name":"VERSION","number":1},{"name":"CREATE","number":2},{"name":"MOD","number":3},{"name":"VALUE","number":4}],"name":"SortTarget"}],"oneofDecl":[],"name":"RangeRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"kvs","name":"kvs","number":2,"label":3,"type":11,"typeName":".mvccpb.KeyValue"},{"jsonName":"more","name":"more","number":3,"label":1,"type":8},{"jsonName":"count","name":"count","number":4,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"RangeResponse"},{"field":[{"jsonName":"rangeResponse","name":"range_response","number":1,"label":1,"type":11,"typeName":".etcdserverpb.RangeResponse"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"RangeStreamResponse"},{"field":[{"jsonName":"key","name":"key","number":1,"label":1,"type":12},{"jsonName":"value","name":"value","number":2,"label":1,"type":12},{"jsonName":"lease","name":"lease","number":3,"label":1,"type":3},{"jsonName":"prevKv","name":"prev_kv","number":4,"label":1,"type":8},{"jsonName":"ignoreValue","name":"ignore_value","number":5,"label":1,"type":8},{"jsonName":"ignoreLease","name":"ignore_lease","number":6,"label":1,"type":8},{"jsonName":"ttl","name":"ttl","number":1000,"label":1,"type":3},{"jsonName":"ttlMs","name":"ttl_ms","number":1001,"label":1,"type":3},{"jsonName":"deadlineMs","name":"deadline_ms","number":1002,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"PutRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"prevKv","name":"prev_kv","number":2,"label":1,"type":11,"typeName":".mvccpb.KeyValue"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"PutResponse"},{"field":[{"jsonName":"key","name":"key","number":1,"label":1,"type":12},{"jsonName":"rangeEnd","name":"range_end","number":2,"label":1,"type":12},{"jsonName":"prevKv","name":"prev_kv","number":3,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"DeleteRangeRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"deleted","name":"deleted","number":2,"label":1,"type":3},{"jsonName":"prevKvs","name":"prev_kvs","number":3,"label":3,"type":11,"typeName":".mvccpb.KeyValue"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"DeleteRangeResponse"},{"field":[{"jsonName":"key","name":"key","number":1,"label":1,"type":12},{"jsonName":"by","name":"by","number":2,"label":1,"type":3,"oneofIndex":0},{"jsonName":"min","name":"min","number":3,"label":1,"type":3,"oneofIndex":1},{"jsonName":"max","name":"max","number":4,"label":1,"type":3,"oneofIndex":2},{"jsonName":"ttl","name":"ttl","number":5,"label":1,"type":3},{"jsonName":"deadlineMs","name":"deadline_ms","number":6,"label":1,"type":3},{"jsonName":"ensureTtl","name":"ensure_ttl","number":7,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[{"name":"step"},{"name":"lower_bound"},{"name":"upper_bound"}],"name":"IncrementRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"value","name":"value","number":2,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"IncrementResponse"},{"field":[{"jsonName":"requestRange","name":"request_range","number":1,"label":1,"type":11,"typeName":".etcdserverpb.RangeRequest","oneofIndex":0},{"jsonName":"requestPut","name":"request_put","number":2,"label":1,"type":11,"typeName":".etcdserverpb.PutRequest","oneofIndex":0},{"jsonName":"requestDeleteRange","name":"request_delete_range","number":3,"label":1,"type":11,"typeName":".etcdserverpb.DeleteRangeRequest","oneofIndex":0},{"jsonName":"requestTxn","name":"request_txn","number":4,"label":1,"type":11,"typeName":".etcdserverpb.TxnRequest","oneofIndex":0},{"jsonName":"requestIncrement","name":"request_increment","number":15,"label":1,"type":11,"typeName":".etcdserverpb.IncrementRequest","oneofIndex":0}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[{"name":"request"}],"name":"RequestOp"},{"field":[{"jsonName":"responseRange","name":"response_range","number":1,"label":1,"type":11,"typeName":".etcdserverpb.RangeResponse","oneofIndex":0},{"jsonName":"responsePut","name":"response_put","number":2,"label":1,"type":11,"typeName":".etcdserverpb.PutResponse","oneofIndex":0},{"jsonName":"responseDeleteRange","name":"response_delete_range","number":3,"label":1,"type":11,"typeName":".etcdserverpb.DeleteRangeResponse","oneofIndex":0},{"jsonName":"responseTxn","name":"response_txn","number":4,"label":1,"type":11,"typeName":".etcdserverpb.TxnResponse","oneofIndex":0},{"jsonName":"responseIncrement","name":"response_increment","number":15,"label":1,"type":11,"typeName":".etcdserverpb.IncrementResponse","oneofIndex":0}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[{"name":"response"}],"name":"ResponseOp"},{"field":[{"jsonName":"result","name":"result","number":1,"label":1,"type":14,"typeName":".etcdserverpb.Compare.CompareResult"},{"jsonName":"target","name":"target","number":2,"label":1,"type":14,"typeName":".etcdserverpb.Compare.CompareTarget"},{"jsonName":"key","name":"key","number":3,"label":1,"type":12},{"jsonName":"version","name":"version","number":4,"label":1,"type":3,"oneofIndex":0},{"jsonName":"createRevision","name":"create_revision","number":5,"label":1,"type":3,"oneofIndex":0},{"jsonName":"modRevision","name":"mod_revision","number":6,"label":1,"type":3,"oneofIndex":0},{"jsonName":"value","name":"value","number":7,"label":1,"type":12,"oneofIndex":0},{"jsonName":"lease","name":"lease","number":8,"label":1,"type":3,"oneofIndex":0},{"jsonName":"rangeEnd","name":"range_end","number":64,"label":1,"type":12}],"extension":[],"nestedType":[],"enumType":[{"value":[{"name":"EQUAL","number":0},{"name":"GREATER","number":1},{"name":"LESS","number":2},{"name":"NOT_EQUAL","number":3}],"name":"CompareResult"},{"value":[{"name":"VERSION","number":0},{"name":"CREATE","number":1},{"name":"MOD","number":2},{"name":"VALUE","number":3},{"name":"LEASE","number":4}],"name":"CompareTarget"}],"oneofDecl":[{"name":"target_union"}],"name":"Compare"},{"field":[{"jsonName":"compare","name":"compare","number":1,"label":3,"type":11,"typeName":".etcdserverpb.Compare"},{"jsonName":"success","name":"success","number":2,"label":3,"type":11,"typeName":".etcdserverpb.RequestOp"},{"jsonName":"failure","name":"failure","number":3,"label":3,"type":11,"typeName":".etcdserverpb.RequestOp"},{"jsonName":"isCopy","name":"is_copy","number":1000,"label":1,"type":8},{"jsonName":"attempt","name":"attempt","number":1001,"label":1,"type":11,"typeName":".etcdserverpb.Attempt"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"TxnRequest"},{"field":[{"jsonName":"pausedMs","name":"paused_ms","number":1,"label":1,"type":13},{"jsonName":"timeoutMs","name":"timeout_ms","number":2,"label":1,"type":13}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"Attempt"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"succeeded","name":"succeeded","number":2,"label":1,"type":8},{"jsonName":"responses","name":"responses","number":3,"label":3,"type":11,"typeName":".etcdserverpb.ResponseOp"},{"jsonName":"backoff","name":"backoff","number":1000,"label":1,"type":11,"typeName":".etcdserverpb.Backoff"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"TxnResponse"},{"field":[{"jsonName":"pauseMs","name":"pause_ms","number":1,"label":1,"type":13},{"jsonName":"isOverloaded","name":"is_overloaded","number":2,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"Backoff"},{"field":[{"jsonName":"revision","name":"revision","number":1,"label":1,"type":3},{"jsonName":"physical","name":"physical","number":2,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"CompactionRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"CompactionResponse"},{"field":[{"jsonName":"createRequest","name":"create_request","number":1,"label":1,"type":11,"typeName":".etcdserverpb.WatchCreateRequest","oneofIndex":0},{"jsonName":"cancelRequest","name":"cancel_request","number":2,"label":1,"type":11,"typeName":".etcdserverpb.WatchCancelRequest","oneofIndex":0},{"jsonName":"progressRequest","name":"progress_request","number":3,"label":1,"type":11,"typeName":".etcdserverpb.WatchProgressRequest","oneofIndex":0}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[{"name":"request_union"}],"name":"WatchRequest"},{"field":[{"jsonName":"key","name":"key","number":1,"label":1,"type":12},{"jsonName":"rangeEnd","name":"range_end","number":2,"label":1,"type":12},{"jsonName":"startRevision","name":"start_revision","number":3,"label":1,"type":3},{"jsonName":"progressNotify","name":"progress_notify","number":4,"label":1,"type":8},{"jsonName":"filters","name":"filters","number":5,"label":3,"type":14,"typeName":".etcdserverpb.WatchCreateRequest.FilterType"},{"jsonName":"prevKv","name":"prev_kv","number":6,"label":1,"type":8},{"jsonName":"watchId","name":"watch_id","number":7,"label":1,"type":3},{"jsonName":"fragment","name":"fragment","number":8,"label":1,"type":8},{"jsonName":"withDeadlines","name":"with_deadlines","number":1001,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[{"value":[{"name":"NOPUT","number":0},{"name":"NODELETE","number":1}],"name":"FilterType"}],"oneofDecl":[],"name":"WatchCreateRequest"},{"field":[{"jsonName":"watchId","name":"watch_id","number":1,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"WatchCancelRequest"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"WatchProgressRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"watchId","name":"watch_id","number":2,"label":1,"type":3},{"jsonName":"created","name":"created","number":3,"label":1,"type":8},{"jsonName":"canceled","name":"canceled","number":4,"label":1,"type":8},{"jsonName":"compactRevision","name":"compact_revision","number":5,"label":1,"type":3},{"jsonName":"cancelReason","name":"cancel_reason","number":6,"label":1,"type":9},{"jsonName":"fragment","name":"fragment","number":7,"label":1,"type":8},{"jsonName":"events","name":"events","number":11,"label":3,"type":11,"typeName":".mvccpb.Event"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"WatchResponse"},{"field":[{"jsonName":"TTL","name":"TTL","number":1,"label":1,"type":3},{"jsonName":"ID","name":"ID","number":2,"label":1,"type":3},{"jsonName":"contender","name":"contender","number":1000,"label":1,"type":11,"typeName":".etcdserverpb.Contender"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseGrantRequest"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":12},{"jsonName":"timeoutMs","name":"timeout_ms","number":2,"label":1,"type":13}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"Contender"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"ID","name":"ID","number":2,"label":1,"type":3},{"jsonName":"TTL","name":"TTL","number":3,"label":1,"type":3},{"jsonName":"error","name":"error","number":4,"label":1,"type":9},{"jsonName":"mayRetry","name":"may_retry","number":1000,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseGrantResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseRevokeRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseRevokeResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseKeepAliveRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"ID","name":"ID","number":2,"label":1,"type":3},{"jsonName":"TTL","name":"TTL","number":3,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseKeepAliveResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":3},{"jsonName":"keys","name":"keys","number":2,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseTimeToLiveRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"ID","name":"ID","number":2,"label":1,"type":3},{"jsonName":"TTL","name":"TTL","number":3,"label":1,"type":3},{"jsonName":"grantedTTL","name":"grantedTTL","number":4,"label":1,"type":3},{"jsonName":"keys","name":"keys","number":5,"label":3,"type":12}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseTimeToLiveResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseLeasesRequest"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseStatus"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"leases","name":"leases","number":2,"label":3,"type":11,"typeName":".etcdserverpb.LeaseStatus"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LeaseLeasesResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":4},{"jsonName":"name","name":"name","number":2,"label":1,"type":9},{"jsonName":"peerURLs","name":"peerURLs","number":3,"label":3,"type":9},{"jsonName":"clientURLs","name":"clientURLs","number":4,"label":3,"type":9},{"jsonName":"isLearner","name":"isLearner","number":5,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"Member"},{"field":[{"jsonName":"peerURLs","name":"peerURLs","number":1,"label":3,"type":9},{"jsonName":"isLearner","name":"isLearner","number":2,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberAddRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"member","name":"member","number":2,"label":1,"type":11,"typeName":".etcdserverpb.Member"},{"jsonName":"members","name":"members","number":3,"label":3,"type":11,"typeName":".etcdserverpb.Member"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberAddResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":4}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberRemoveRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"members","name":"members","number":2,"label":3,"type":11,"typeName":".etcdserverpb.Member"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberRemoveResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":4},{"jsonName":"peerURLs","name":"peerURLs","number":2,"label":3,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberUpdateRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"members","name":"members","number":2,"label":3,"type":11,"typeName":".etcdserverpb.Member"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberUpdateResponse"},{"field":[{"jsonName":"linearizable","name":"linearizable","number":1,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberListRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"members","name":"members","number":2,"label":3,"type":11,"typeName":".etcdserverpb.Member"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberListResponse"},{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":4}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberPromoteRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"members","name":"members","number":2,"label":3,"type":11,"typeName":".etcdserverpb.Member"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MemberPromoteResponse"},{"field":[{"jsonName":"action","name":"action","number":1,"label":1,"type":14,"typeName":".etcdserverpb.AlarmRequest.AlarmAction"},{"jsonName":"memberID","name":"memberID","number":2,"label":1,"type":4},{"jsonName":"alarm","name":"alarm","number":3,"label":1,"type":14,"typeName":".etcdserverpb.AlarmType"}],"extension":[],"nestedType":[],"enumType":[{"value":[{"name":"GET","number":0},{"name":"ACTIVATE","number":1},{"name":"DEACTIVATE","number":2}],"name":"AlarmAction"}],"oneofDecl":[],"name":"AlarmRequest"},{"field":[{"jsonName":"memberID","name":"memberID","number":1,"label":1,"type":4},{"jsonName":"alarm","name":"alarm","number":2,"label":1,"type":14,"typeName":".etcdserverpb.AlarmType"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AlarmMember"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"alarms","name":"alarms","number":2,"label":3,"type":11,"typeName":".etcdserverpb.AlarmMember"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AlarmResponse"},{"field":[{"jsonName":"memberID","name":"memberID","number":1000,"label":1,"type":4},{"jsonName":"agoMs","name":"ago_ms","number":1001,"label":1,"type":13}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"StatusRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"version","name":"version","number":2,"label":1,"type":9},{"jsonName":"dbSize","name":"dbSize","number":3,"label":1,"type":3},{"jsonName":"leader","name":"leader","number":4,"label":1,"type":4},{"jsonName":"raftIndex","name":"raftIndex","number":5,"label":1,"type":4},{"jsonName":"raftTerm","name":"raftTerm","number":6,"label":1,"type":4},{"jsonName":"raftAppliedIndex","name":"raftAppliedIndex","number":7,"label":1,"type":4},{"jsonName":"errors","name":"errors","number":8,"label":3,"type":9},{"jsonName":"dbSizeInUse","name":"dbSizeInUse","number":9,"label":1,"type":3},{"jsonName":"isLearner","name":"isLearner","number":10,"label":1,"type":8},{"jsonName":"storageVersion","name":"storageVersion","number":11,"label":1,"type":9},{"jsonName":"dbSizeQuota","name":"dbSizeQuota","number":12,"label":1,"type":3},{"jsonName":"downgradeInfo","name":"downgradeInfo","number":13,"label":1,"type":11,"typeName":".etcdserverpb.DowngradeInfo"},{"jsonName":"earlierRevision","name":"earlier_revision","number":1000,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"StatusResponse"},{"field":[{"jsonName":"enabled","name":"enabled","number":1,"label":1,"type":8},{"jsonName":"targetVersion","name":"targetVersion","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"DowngradeInfo"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"DefragmentRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"DefragmentResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"HashRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"hash","name":"hash","number":2,"label":1,"type":13}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"HashResponse"},{"field":[{"jsonName":"revision","name":"revision","number":1,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"HashKVRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"hash","name":"hash","number":2,"label":1,"type":13},{"jsonName":"compactRevision","name":"compact_revision","number":3,"label":1,"type":3},{"jsonName":"hashRevision","name":"hash_revision","number":4,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"HashKVResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"SnapshotRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"remainingBytes","name":"remaining_bytes","number":2,"label":1,"type":4},{"jsonName":"blob","name":"blob","number":3,"label":1,"type":12},{"jsonName":"version","name":"version","number":4,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"SnapshotResponse"},{"field":[{"jsonName":"targetID","name":"targetID","number":1,"label":1,"type":4},{"jsonName":"forward","name":"forward","number":1000,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MoveLeaderRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"MoveLeaderResponse"},{"field":[{"jsonName":"action","name":"action","number":1,"label":1,"type":14,"typeName":".etcdserverpb.DowngradeRequest.DowngradeAction"},{"jsonName":"version","name":"version","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[{"value":[{"name":"VALIDATE","number":0},{"name":"ENABLE","number":1},{"name":"CANCEL","number":2}],"name":"DowngradeAction"}],"oneofDecl":[],"name":"DowngradeRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"version","name":"version","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"DowngradeResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthEnableRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthEnableResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthDisableRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthDisableResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthStatusRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"enabled","name":"enabled","number":2,"label":1,"type":8},{"jsonName":"authRevision","name":"authRevision","number":3,"label":1,"type":4}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthStatusResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9},{"jsonName":"password","name":"password","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthenticateRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"token","name":"token","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthenticateResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9},{"jsonName":"password","name":"password","number":2,"label":1,"type":9},{"jsonName":"options","name":"options","number":3,"label":1,"type":11,"typeName":".authpb.UserAddOptions"},{"jsonName":"hashedPassword","name":"hashedPassword","number":4,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserAddRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserAddResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserGetRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"roles","name":"roles","number":2,"label":3,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserGetResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserListRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"users","name":"users","number":2,"label":3,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserListResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserDeleteRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserDeleteResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9},{"jsonName":"password","name":"password","number":2,"label":1,"type":9},{"jsonName":"hashedPassword","name":"hashedPassword","number":3,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserChangePasswordRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserChangePasswordResponse"},{"field":[{"jsonName":"user","name":"user","number":1,"label":1,"type":9},{"jsonName":"role","name":"role","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserGrantRoleRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserGrantRoleResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9},{"jsonName":"role","name":"role","number":2,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserRevokeRoleRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthUserRevokeRoleResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleAddRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleAddResponse"},{"field":[{"jsonName":"role","name":"role","number":1,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleGetRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"perm","name":"perm","number":2,"label":3,"type":11,"typeName":".authpb.Permission"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleGetResponse"},{"field":[],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleListRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"roles","name":"roles","number":2,"label":3,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleListResponse"},{"field":[{"jsonName":"role","name":"role","number":1,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleDeleteRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleDeleteResponse"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":9},{"jsonName":"perm","name":"perm","number":2,"label":1,"type":11,"typeName":".authpb.Permission"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleGrantPermissionRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleGrantPermissionResponse"},{"field":[{"jsonName":"role","name":"role","number":1,"label":1,"type":9},{"jsonName":"key","name":"key","number":2,"label":1,"type":12},{"jsonName":"rangeEnd","name":"range_end","number":3,"label":1,"type":12}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleRevokePermissionRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"AuthRoleRevokePermissionResponse"}],"enumType":[{"value":[{"name":"NONE","number":0},{"name":"NOSPACE","number":1},{"name":"CORRUPT","number":2}],"name":"AlarmType"}],"service":[{"method":[{"name":"Range","inputType":".etcdserverpb.RangeRequest","outputType":".etcdserverpb.RangeResponse"},{"name":"RangeStream","inputType":".etcdserverpb.RangeRequest","outputType":".etcdserverpb.RangeStreamResponse","serverStreaming":true},{"name":"Put","inputType":".etcdserverpb.PutRequest","outputType":".etcdserverpb.PutResponse"},{"name":"DeleteRange","inputType":".etcdserverpb.DeleteRangeRequest","outputType":".etcdserverpb.DeleteRangeResponse"},{"name":"Txn","inputType":".etcdserverpb.TxnRequest","outputType":".etcdserverpb.TxnResponse"},{"name":"Compact","inputType":".etcdserverpb.CompactionRequest","outputType":".etcdserverpb.CompactionResponse"}],"name":"KV"},{"method":[{"name":"Watch","inputType":".etcdserverpb.WatchRequest","outputType":".etcdserverpb.WatchResponse","clientStreaming":true,"serverStreaming":true}],"name":"Watch"},{"method":[{"name":"LeaseGrant","inputType":".etcdserverpb.LeaseGrantRequest","outputType":".etcdserverpb.LeaseGrantResponse"},{"name":"LeaseRevoke","inputType":".etcdserverpb.LeaseRevokeRequest","outputType":".etcdserverpb.LeaseRevokeResponse"},{"name":"LeaseKeepAlive","inputType":".etcdserverpb.LeaseKeepAliveRequest","outputType":".etcdserverpb.LeaseKeepAliveResponse","clientStreaming":true,"serverStreaming":true},{"name":"LeaseTimeToLive","inputType":".etcdserverpb.LeaseTimeToLiveRequest","outputType":".etcdserverpb.LeaseTimeToLiveResponse"},{"name":"LeaseLeases","inputType":".etcdserverpb.LeaseLeasesRequest","outputType":".etcdserverpb.LeaseLeasesResponse"}],"name":"Lease"},{"method":[{"name":"MemberAdd","inputType":".etcdserverpb.MemberAddRequest","outputType":".etcdserverpb.MemberAddResponse"},{"name":"MemberRemove","inputType":".etcdserverpb.MemberRemoveRequest","outputType":".etcdserverpb.MemberRemoveResponse"},{"name":"MemberUpdate","inputType":".etcdserverpb.MemberUpdateRequest","outputType":".etcdserverpb.MemberUpdateResponse"},{"name":"MemberList","inputType":".etcdserverpb.MemberListRequest","outputType":".etcdserverpb.MemberListResponse"},{"name":"MemberPromote","inputType":".etcdserverpb.MemberPromoteRequest","outputType":".etcdserverpb.MemberPromoteResponse"}],"name":"Cluster"},{"method":[{"name":"Alarm","inputType":".etcdserverpb.AlarmRequest","outputType":".etcdserverpb.AlarmResponse"},{"name":"Status","inputType":".etcdserverpb.StatusRequest","outputType":".etcdserverpb.StatusResponse"},{"name":"Defragment","inputType":".etcdserverpb.DefragmentRequest","outputType":".etcdserverpb.DefragmentResponse"},{"name":"Hash","inputType":".etcdserverpb.HashRequest","outputType":".etcdserverpb.HashResponse"},{"name":"HashKV","inputType":".etcdserverpb.HashKVRequest","outputType":".etcdserverpb.HashKVResponse"},{"name":"Snapshot","inputType":".etcdserverpb.SnapshotRequest","outputType":".etcdserverpb.SnapshotResponse","serverStreaming":true},{"name":"MoveLeader","inputType":".etcdserverpb.MoveLeaderRequest","outputType":".etcdserverpb.MoveLeaderResponse"},{"name":"Downgrade","inputType":".etcdserverpb.DowngradeRequest","outputType":".etcdserverpb.DowngradeResponse"}],"name":"Maintenance"},{"method":[{"name":"AuthEnable","inputType":".etcdserverpb.AuthEnableRequest","outputType":".etcdserverpb.AuthEnableResponse"},{"name":"AuthDisable","inputType":".etcdserverpb.AuthDisableRequest","outputType":".etcdserverpb.AuthDisableResponse"},{"name":"AuthStatus","inputType":".etcdserverpb.AuthStatusRequest","outputType":".etcdserverpb.AuthStatusResponse"},{"name":"Authenticate","inputType":".etcdserverpb.AuthenticateRequest","outputType":".etcdserverpb.AuthenticateResponse"},{"name":"UserAdd","inputType":".etcdserverpb.AuthUserAddRequest","outputType":".etcdserverpb.AuthUserAddResponse"},{"name":"UserGet","inputType":".etcdserverpb.AuthUserGetRequest","outputType":".etcdserverpb.AuthUserGetResponse"},{"name":"UserList","inputType":".etcdserverpb.AuthUserListRequest","outputType":".etcdserverpb.AuthUserListResponse"},{"name":"UserDelete","inputType":".etcdserverpb.AuthUserDeleteRequest","outputType":".etcdserverpb.AuthUserDeleteResponse"},{"name":"UserChangePassword","inputType":".etcdserverpb.AuthUserChangePasswordRequest","outputType":".etcdserverpb.AuthUserChangePasswordResponse"},{"name":"UserGrantRole","inputType":".etcdserverpb.AuthUserGrantRoleRequest","outputType":".etcdserverpb.AuthUserGrantRoleResponse"},{"name":"UserRevokeRole","inputType":".etcdserverpb.AuthUserRevokeRoleRequest","outputType":".etcdserverpb.AuthUserRevokeRoleResponse"},{"name":"RoleAdd","inputType":".etcdserverpb.AuthRoleAddRequest","outputType":".etcdserverpb.AuthRoleAddResponse"},{"name":"RoleGet","inputType":".etcdserverpb.AuthRoleGetRequest","outputType":".etcdserverpb.AuthRoleGetResponse"},{"name":"RoleList","inputType":".etcdserverpb.AuthRoleListRequest","outputType":".etcdserverpb.AuthRoleListResponse"},{"name":"RoleDelete","inputType":".etcdserverpb.AuthRoleDeleteRequest","outputType":".etcdserverpb.AuthRoleDeleteResponse"},{"name":"RoleGrantPermission","inputType":".etcdserverpb.AuthRoleGrantPermissionRequest","outputType":".etcdserverpb.AuthRoleGrantPermissionResponse"},{"name":"RoleRevokePermission","inputType":".etcdserverpb.AuthRoleRevokePermissionRequest","outputType":".etcdserverpb.AuthRoleRevokePermissionResponse"}],"name":"Auth"}],"extension":[],"name":"rpc.proto","package":"etcdserverpb","syntax":"proto3"}', [file_auth, file_kv]);
 
 /**
  * @generated from message etcdserverpb.ResponseHeader
@@ -758,6 +758,14 @@ export type TxnRequest = Message<"etcdserverpb.TxnRequest"> & {
    * @generated from field: bool is_copy = 1000;
    */
   isCopy: boolean;
+
+  /**
+   * Nor is this. The caller will try again if the key of the first comparison has changed, and asks
+   * for `backoff`.
+   *
+   * @generated from field: etcdserverpb.Attempt attempt = 1001;
+   */
+  attempt?: Attempt | undefined;
 };
 
 /**
@@ -766,6 +774,34 @@ export type TxnRequest = Message<"etcdserverpb.TxnRequest"> & {
  */
 export const TxnRequestSchema: GenMessage<TxnRequest> = /*@__PURE__*/
   messageDesc(file_rpc, 13);
+
+/**
+ * Not a message of etcd.
+ *
+ * @generated from message etcdserverpb.Attempt
+ */
+export type Attempt = Message<"etcdserverpb.Attempt"> & {
+  /**
+   * How long the caller has paused after its last conflict. Zero: it has had none.
+   *
+   * @generated from field: uint32 paused_ms = 1;
+   */
+  pausedMs: number;
+
+  /**
+   * The time that it had for all attempts. Zero: it has no limit.
+   *
+   * @generated from field: uint32 timeout_ms = 2;
+   */
+  timeoutMs: number;
+};
+
+/**
+ * Describes the message etcdserverpb.Attempt.
+ * Use `create(AttemptSchema)` to create a new message.
+ */
+export const AttemptSchema: GenMessage<Attempt> = /*@__PURE__*/
+  messageDesc(file_rpc, 14);
 
 /**
  * @generated from message etcdserverpb.TxnResponse
@@ -785,6 +821,13 @@ export type TxnResponse = Message<"etcdserverpb.TxnResponse"> & {
    * @generated from field: repeated etcdserverpb.ResponseOp responses = 3;
    */
   responses: ResponseOp[];
+
+  /**
+   * Only for a request to edgetcd with `attempt` that has not succeeded.
+   *
+   * @generated from field: etcdserverpb.Backoff backoff = 1000;
+   */
+  backoff?: Backoff | undefined;
 };
 
 /**
@@ -792,7 +835,35 @@ export type TxnResponse = Message<"etcdserverpb.TxnResponse"> & {
  * Use `create(TxnResponseSchema)` to create a new message.
  */
 export const TxnResponseSchema: GenMessage<TxnResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 14);
+  messageDesc(file_rpc, 15);
+
+/**
+ * Not a message of etcd.
+ *
+ * @generated from message etcdserverpb.Backoff
+ */
+export type Backoff = Message<"etcdserverpb.Backoff"> & {
+  /**
+   * So many callers wait for the key that a shorter pause would only add conflicts.
+   *
+   * @generated from field: uint32 pause_ms = 1;
+   */
+  pauseMs: number;
+
+  /**
+   * More callers change the key than it can serve within that timeout, so this one should give up.
+   *
+   * @generated from field: bool is_overloaded = 2;
+   */
+  isOverloaded: boolean;
+};
+
+/**
+ * Describes the message etcdserverpb.Backoff.
+ * Use `create(BackoffSchema)` to create a new message.
+ */
+export const BackoffSchema: GenMessage<Backoff> = /*@__PURE__*/
+  messageDesc(file_rpc, 16);
 
 /**
  * @generated from message etcdserverpb.CompactionRequest
@@ -816,7 +887,7 @@ export type CompactionRequest = Message<"etcdserverpb.CompactionRequest"> & {
  * Use `create(CompactionRequestSchema)` to create a new message.
  */
 export const CompactionRequestSchema: GenMessage<CompactionRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 15);
+  messageDesc(file_rpc, 17);
 
 /**
  * @generated from message etcdserverpb.CompactionResponse
@@ -833,7 +904,7 @@ export type CompactionResponse = Message<"etcdserverpb.CompactionResponse"> & {
  * Use `create(CompactionResponseSchema)` to create a new message.
  */
 export const CompactionResponseSchema: GenMessage<CompactionResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 16);
+  messageDesc(file_rpc, 18);
 
 /**
  * @generated from message etcdserverpb.WatchRequest
@@ -868,7 +939,7 @@ export type WatchRequest = Message<"etcdserverpb.WatchRequest"> & {
  * Use `create(WatchRequestSchema)` to create a new message.
  */
 export const WatchRequestSchema: GenMessage<WatchRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 17);
+  messageDesc(file_rpc, 19);
 
 /**
  * @generated from message etcdserverpb.WatchCreateRequest
@@ -933,7 +1004,7 @@ export type WatchCreateRequest = Message<"etcdserverpb.WatchCreateRequest"> & {
  * Use `create(WatchCreateRequestSchema)` to create a new message.
  */
 export const WatchCreateRequestSchema: GenMessage<WatchCreateRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 18);
+  messageDesc(file_rpc, 20);
 
 /**
  * @generated from enum etcdserverpb.WatchCreateRequest.FilterType
@@ -954,7 +1025,7 @@ export enum WatchCreateRequest_FilterType {
  * Describes the enum etcdserverpb.WatchCreateRequest.FilterType.
  */
 export const WatchCreateRequest_FilterTypeSchema: GenEnum<WatchCreateRequest_FilterType> = /*@__PURE__*/
-  enumDesc(file_rpc, 18, 0);
+  enumDesc(file_rpc, 20, 0);
 
 /**
  * @generated from message etcdserverpb.WatchCancelRequest
@@ -971,7 +1042,7 @@ export type WatchCancelRequest = Message<"etcdserverpb.WatchCancelRequest"> & {
  * Use `create(WatchCancelRequestSchema)` to create a new message.
  */
 export const WatchCancelRequestSchema: GenMessage<WatchCancelRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 19);
+  messageDesc(file_rpc, 21);
 
 /**
  * @generated from message etcdserverpb.WatchProgressRequest
@@ -984,7 +1055,7 @@ export type WatchProgressRequest = Message<"etcdserverpb.WatchProgressRequest"> 
  * Use `create(WatchProgressRequestSchema)` to create a new message.
  */
 export const WatchProgressRequestSchema: GenMessage<WatchProgressRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 20);
+  messageDesc(file_rpc, 22);
 
 /**
  * @generated from message etcdserverpb.WatchResponse
@@ -1040,7 +1111,7 @@ export type WatchResponse = Message<"etcdserverpb.WatchResponse"> & {
  * Use `create(WatchResponseSchema)` to create a new message.
  */
 export const WatchResponseSchema: GenMessage<WatchResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 21);
+  messageDesc(file_rpc, 23);
 
 /**
  * @generated from message etcdserverpb.LeaseGrantRequest
@@ -1074,7 +1145,7 @@ export type LeaseGrantRequest = Message<"etcdserverpb.LeaseGrantRequest"> & {
  * Use `create(LeaseGrantRequestSchema)` to create a new message.
  */
 export const LeaseGrantRequestSchema: GenMessage<LeaseGrantRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 22);
+  messageDesc(file_rpc, 24);
 
 /**
  * Not a message of etcd.
@@ -1102,7 +1173,7 @@ export type Contender = Message<"etcdserverpb.Contender"> & {
  * Use `create(ContenderSchema)` to create a new message.
  */
 export const ContenderSchema: GenMessage<Contender> = /*@__PURE__*/
-  messageDesc(file_rpc, 23);
+  messageDesc(file_rpc, 25);
 
 /**
  * @generated from message etcdserverpb.LeaseGrantResponse
@@ -1141,7 +1212,7 @@ export type LeaseGrantResponse = Message<"etcdserverpb.LeaseGrantResponse"> & {
  * Use `create(LeaseGrantResponseSchema)` to create a new message.
  */
 export const LeaseGrantResponseSchema: GenMessage<LeaseGrantResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 24);
+  messageDesc(file_rpc, 26);
 
 /**
  * @generated from message etcdserverpb.LeaseRevokeRequest
@@ -1158,7 +1229,7 @@ export type LeaseRevokeRequest = Message<"etcdserverpb.LeaseRevokeRequest"> & {
  * Use `create(LeaseRevokeRequestSchema)` to create a new message.
  */
 export const LeaseRevokeRequestSchema: GenMessage<LeaseRevokeRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 25);
+  messageDesc(file_rpc, 27);
 
 /**
  * @generated from message etcdserverpb.LeaseRevokeResponse
@@ -1175,7 +1246,7 @@ export type LeaseRevokeResponse = Message<"etcdserverpb.LeaseRevokeResponse"> & 
  * Use `create(LeaseRevokeResponseSchema)` to create a new message.
  */
 export const LeaseRevokeResponseSchema: GenMessage<LeaseRevokeResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 26);
+  messageDesc(file_rpc, 28);
 
 /**
  * @generated from message etcdserverpb.LeaseKeepAliveRequest
@@ -1192,7 +1263,7 @@ export type LeaseKeepAliveRequest = Message<"etcdserverpb.LeaseKeepAliveRequest"
  * Use `create(LeaseKeepAliveRequestSchema)` to create a new message.
  */
 export const LeaseKeepAliveRequestSchema: GenMessage<LeaseKeepAliveRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 27);
+  messageDesc(file_rpc, 29);
 
 /**
  * @generated from message etcdserverpb.LeaseKeepAliveResponse
@@ -1221,7 +1292,7 @@ export type LeaseKeepAliveResponse = Message<"etcdserverpb.LeaseKeepAliveRespons
  * Use `create(LeaseKeepAliveResponseSchema)` to create a new message.
  */
 export const LeaseKeepAliveResponseSchema: GenMessage<LeaseKeepAliveResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 28);
+  messageDesc(file_rpc, 30);
 
 /**
  * @generated from message etcdserverpb.LeaseTimeToLiveRequest
@@ -1243,7 +1314,7 @@ export type LeaseTimeToLiveRequest = Message<"etcdserverpb.LeaseTimeToLiveReques
  * Use `create(LeaseTimeToLiveRequestSchema)` to create a new message.
  */
 export const LeaseTimeToLiveRequestSchema: GenMessage<LeaseTimeToLiveRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 29);
+  messageDesc(file_rpc, 31);
 
 /**
  * @generated from message etcdserverpb.LeaseTimeToLiveResponse
@@ -1282,7 +1353,7 @@ export type LeaseTimeToLiveResponse = Message<"etcdserverpb.LeaseTimeToLiveRespo
  * Use `create(LeaseTimeToLiveResponseSchema)` to create a new message.
  */
 export const LeaseTimeToLiveResponseSchema: GenMessage<LeaseTimeToLiveResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 30);
+  messageDesc(file_rpc, 32);
 
 /**
  * @generated from message etcdserverpb.LeaseLeasesRequest
@@ -1295,7 +1366,7 @@ export type LeaseLeasesRequest = Message<"etcdserverpb.LeaseLeasesRequest"> & {
  * Use `create(LeaseLeasesRequestSchema)` to create a new message.
  */
 export const LeaseLeasesRequestSchema: GenMessage<LeaseLeasesRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 31);
+  messageDesc(file_rpc, 33);
 
 /**
  * @generated from message etcdserverpb.LeaseStatus
@@ -1312,7 +1383,7 @@ export type LeaseStatus = Message<"etcdserverpb.LeaseStatus"> & {
  * Use `create(LeaseStatusSchema)` to create a new message.
  */
 export const LeaseStatusSchema: GenMessage<LeaseStatus> = /*@__PURE__*/
-  messageDesc(file_rpc, 32);
+  messageDesc(file_rpc, 34);
 
 /**
  * @generated from message etcdserverpb.LeaseLeasesResponse
@@ -1334,7 +1405,7 @@ export type LeaseLeasesResponse = Message<"etcdserverpb.LeaseLeasesResponse"> & 
  * Use `create(LeaseLeasesResponseSchema)` to create a new message.
  */
 export const LeaseLeasesResponseSchema: GenMessage<LeaseLeasesResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 33);
+  messageDesc(file_rpc, 35);
 
 /**
  * @generated from message etcdserverpb.Member
@@ -1373,7 +1444,7 @@ export type Member = Message<"etcdserverpb.Member"> & {
  * Use `create(MemberSchema)` to create a new message.
  */
 export const MemberSchema: GenMessage<Member> = /*@__PURE__*/
-  messageDesc(file_rpc, 34);
+  messageDesc(file_rpc, 36);
 
 /**
  * @generated from message etcdserverpb.MemberAddRequest
@@ -1395,7 +1466,7 @@ export type MemberAddRequest = Message<"etcdserverpb.MemberAddRequest"> & {
  * Use `create(MemberAddRequestSchema)` to create a new message.
  */
 export const MemberAddRequestSchema: GenMessage<MemberAddRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 35);
+  messageDesc(file_rpc, 37);
 
 /**
  * @generated from message etcdserverpb.MemberAddResponse
@@ -1422,7 +1493,7 @@ export type MemberAddResponse = Message<"etcdserverpb.MemberAddResponse"> & {
  * Use `create(MemberAddResponseSchema)` to create a new message.
  */
 export const MemberAddResponseSchema: GenMessage<MemberAddResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 36);
+  messageDesc(file_rpc, 38);
 
 /**
  * @generated from message etcdserverpb.MemberRemoveRequest
@@ -1439,7 +1510,7 @@ export type MemberRemoveRequest = Message<"etcdserverpb.MemberRemoveRequest"> & 
  * Use `create(MemberRemoveRequestSchema)` to create a new message.
  */
 export const MemberRemoveRequestSchema: GenMessage<MemberRemoveRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 37);
+  messageDesc(file_rpc, 39);
 
 /**
  * @generated from message etcdserverpb.MemberRemoveResponse
@@ -1461,7 +1532,7 @@ export type MemberRemoveResponse = Message<"etcdserverpb.MemberRemoveResponse"> 
  * Use `create(MemberRemoveResponseSchema)` to create a new message.
  */
 export const MemberRemoveResponseSchema: GenMessage<MemberRemoveResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 38);
+  messageDesc(file_rpc, 40);
 
 /**
  * @generated from message etcdserverpb.MemberUpdateRequest
@@ -1483,7 +1554,7 @@ export type MemberUpdateRequest = Message<"etcdserverpb.MemberUpdateRequest"> & 
  * Use `create(MemberUpdateRequestSchema)` to create a new message.
  */
 export const MemberUpdateRequestSchema: GenMessage<MemberUpdateRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 39);
+  messageDesc(file_rpc, 41);
 
 /**
  * @generated from message etcdserverpb.MemberUpdateResponse
@@ -1505,7 +1576,7 @@ export type MemberUpdateResponse = Message<"etcdserverpb.MemberUpdateResponse"> 
  * Use `create(MemberUpdateResponseSchema)` to create a new message.
  */
 export const MemberUpdateResponseSchema: GenMessage<MemberUpdateResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 40);
+  messageDesc(file_rpc, 42);
 
 /**
  * @generated from message etcdserverpb.MemberListRequest
@@ -1522,7 +1593,7 @@ export type MemberListRequest = Message<"etcdserverpb.MemberListRequest"> & {
  * Use `create(MemberListRequestSchema)` to create a new message.
  */
 export const MemberListRequestSchema: GenMessage<MemberListRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 41);
+  messageDesc(file_rpc, 43);
 
 /**
  * @generated from message etcdserverpb.MemberListResponse
@@ -1544,7 +1615,7 @@ export type MemberListResponse = Message<"etcdserverpb.MemberListResponse"> & {
  * Use `create(MemberListResponseSchema)` to create a new message.
  */
 export const MemberListResponseSchema: GenMessage<MemberListResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 42);
+  messageDesc(file_rpc, 44);
 
 /**
  * @generated from message etcdserverpb.MemberPromoteRequest
@@ -1561,7 +1632,7 @@ export type MemberPromoteRequest = Message<"etcdserverpb.MemberPromoteRequest"> 
  * Use `create(MemberPromoteRequestSchema)` to create a new message.
  */
 export const MemberPromoteRequestSchema: GenMessage<MemberPromoteRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 43);
+  messageDesc(file_rpc, 45);
 
 /**
  * @generated from message etcdserverpb.MemberPromoteResponse
@@ -1583,7 +1654,7 @@ export type MemberPromoteResponse = Message<"etcdserverpb.MemberPromoteResponse"
  * Use `create(MemberPromoteResponseSchema)` to create a new message.
  */
 export const MemberPromoteResponseSchema: GenMessage<MemberPromoteResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 44);
+  messageDesc(file_rpc, 46);
 
 /**
  * @generated from message etcdserverpb.AlarmRequest
@@ -1612,7 +1683,7 @@ export type AlarmRequest = Message<"etcdserverpb.AlarmRequest"> & {
  * Use `create(AlarmRequestSchema)` to create a new message.
  */
 export const AlarmRequestSchema: GenMessage<AlarmRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 45);
+  messageDesc(file_rpc, 47);
 
 /**
  * @generated from enum etcdserverpb.AlarmRequest.AlarmAction
@@ -1638,7 +1709,7 @@ export enum AlarmRequest_AlarmAction {
  * Describes the enum etcdserverpb.AlarmRequest.AlarmAction.
  */
 export const AlarmRequest_AlarmActionSchema: GenEnum<AlarmRequest_AlarmAction> = /*@__PURE__*/
-  enumDesc(file_rpc, 45, 0);
+  enumDesc(file_rpc, 47, 0);
 
 /**
  * @generated from message etcdserverpb.AlarmMember
@@ -1660,7 +1731,7 @@ export type AlarmMember = Message<"etcdserverpb.AlarmMember"> & {
  * Use `create(AlarmMemberSchema)` to create a new message.
  */
 export const AlarmMemberSchema: GenMessage<AlarmMember> = /*@__PURE__*/
-  messageDesc(file_rpc, 46);
+  messageDesc(file_rpc, 48);
 
 /**
  * @generated from message etcdserverpb.AlarmResponse
@@ -1682,7 +1753,7 @@ export type AlarmResponse = Message<"etcdserverpb.AlarmResponse"> & {
  * Use `create(AlarmResponseSchema)` to create a new message.
  */
 export const AlarmResponseSchema: GenMessage<AlarmResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 47);
+  messageDesc(file_rpc, 49);
 
 /**
  * @generated from message etcdserverpb.StatusRequest
@@ -1708,7 +1779,7 @@ export type StatusRequest = Message<"etcdserverpb.StatusRequest"> & {
  * Use `create(StatusRequestSchema)` to create a new message.
  */
 export const StatusRequestSchema: GenMessage<StatusRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 48);
+  messageDesc(file_rpc, 50);
 
 /**
  * @generated from message etcdserverpb.StatusResponse
@@ -1794,7 +1865,7 @@ export type StatusResponse = Message<"etcdserverpb.StatusResponse"> & {
  * Use `create(StatusResponseSchema)` to create a new message.
  */
 export const StatusResponseSchema: GenMessage<StatusResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 49);
+  messageDesc(file_rpc, 51);
 
 /**
  * @generated from message etcdserverpb.DowngradeInfo
@@ -1816,7 +1887,7 @@ export type DowngradeInfo = Message<"etcdserverpb.DowngradeInfo"> & {
  * Use `create(DowngradeInfoSchema)` to create a new message.
  */
 export const DowngradeInfoSchema: GenMessage<DowngradeInfo> = /*@__PURE__*/
-  messageDesc(file_rpc, 50);
+  messageDesc(file_rpc, 52);
 
 /**
  * @generated from message etcdserverpb.DefragmentRequest
@@ -1829,7 +1900,7 @@ export type DefragmentRequest = Message<"etcdserverpb.DefragmentRequest"> & {
  * Use `create(DefragmentRequestSchema)` to create a new message.
  */
 export const DefragmentRequestSchema: GenMessage<DefragmentRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 51);
+  messageDesc(file_rpc, 53);
 
 /**
  * @generated from message etcdserverpb.DefragmentResponse
@@ -1846,7 +1917,7 @@ export type DefragmentResponse = Message<"etcdserverpb.DefragmentResponse"> & {
  * Use `create(DefragmentResponseSchema)` to create a new message.
  */
 export const DefragmentResponseSchema: GenMessage<DefragmentResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 52);
+  messageDesc(file_rpc, 54);
 
 /**
  * @generated from message etcdserverpb.HashRequest
@@ -1859,7 +1930,7 @@ export type HashRequest = Message<"etcdserverpb.HashRequest"> & {
  * Use `create(HashRequestSchema)` to create a new message.
  */
 export const HashRequestSchema: GenMessage<HashRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 53);
+  messageDesc(file_rpc, 55);
 
 /**
  * @generated from message etcdserverpb.HashResponse
@@ -1881,7 +1952,7 @@ export type HashResponse = Message<"etcdserverpb.HashResponse"> & {
  * Use `create(HashResponseSchema)` to create a new message.
  */
 export const HashResponseSchema: GenMessage<HashResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 54);
+  messageDesc(file_rpc, 56);
 
 /**
  * @generated from message etcdserverpb.HashKVRequest
@@ -1900,7 +1971,7 @@ export type HashKVRequest = Message<"etcdserverpb.HashKVRequest"> & {
  * Use `create(HashKVRequestSchema)` to create a new message.
  */
 export const HashKVRequestSchema: GenMessage<HashKVRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 55);
+  messageDesc(file_rpc, 57);
 
 /**
  * @generated from message etcdserverpb.HashKVResponse
@@ -1934,7 +2005,7 @@ export type HashKVResponse = Message<"etcdserverpb.HashKVResponse"> & {
  * Use `create(HashKVResponseSchema)` to create a new message.
  */
 export const HashKVResponseSchema: GenMessage<HashKVResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 56);
+  messageDesc(file_rpc, 58);
 
 /**
  * @generated from message etcdserverpb.SnapshotRequest
@@ -1947,7 +2018,7 @@ export type SnapshotRequest = Message<"etcdserverpb.SnapshotRequest"> & {
  * Use `create(SnapshotRequestSchema)` to create a new message.
  */
 export const SnapshotRequestSchema: GenMessage<SnapshotRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 57);
+  messageDesc(file_rpc, 59);
 
 /**
  * @generated from message etcdserverpb.SnapshotResponse
@@ -1979,7 +2050,7 @@ export type SnapshotResponse = Message<"etcdserverpb.SnapshotResponse"> & {
  * Use `create(SnapshotResponseSchema)` to create a new message.
  */
 export const SnapshotResponseSchema: GenMessage<SnapshotResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 58);
+  messageDesc(file_rpc, 60);
 
 /**
  * @generated from message etcdserverpb.MoveLeaderRequest
@@ -2003,7 +2074,7 @@ export type MoveLeaderRequest = Message<"etcdserverpb.MoveLeaderRequest"> & {
  * Use `create(MoveLeaderRequestSchema)` to create a new message.
  */
 export const MoveLeaderRequestSchema: GenMessage<MoveLeaderRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 59);
+  messageDesc(file_rpc, 61);
 
 /**
  * @generated from message etcdserverpb.MoveLeaderResponse
@@ -2020,7 +2091,7 @@ export type MoveLeaderResponse = Message<"etcdserverpb.MoveLeaderResponse"> & {
  * Use `create(MoveLeaderResponseSchema)` to create a new message.
  */
 export const MoveLeaderResponseSchema: GenMessage<MoveLeaderResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 60);
+  messageDesc(file_rpc, 62);
 
 /**
  * @generated from message etcdserverpb.DowngradeRequest
@@ -2042,7 +2113,7 @@ export type DowngradeRequest = Message<"etcdserverpb.DowngradeRequest"> & {
  * Use `create(DowngradeRequestSchema)` to create a new message.
  */
 export const DowngradeRequestSchema: GenMessage<DowngradeRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 61);
+  messageDesc(file_rpc, 63);
 
 /**
  * @generated from enum etcdserverpb.DowngradeRequest.DowngradeAction
@@ -2068,7 +2139,7 @@ export enum DowngradeRequest_DowngradeAction {
  * Describes the enum etcdserverpb.DowngradeRequest.DowngradeAction.
  */
 export const DowngradeRequest_DowngradeActionSchema: GenEnum<DowngradeRequest_DowngradeAction> = /*@__PURE__*/
-  enumDesc(file_rpc, 61, 0);
+  enumDesc(file_rpc, 63, 0);
 
 /**
  * @generated from message etcdserverpb.DowngradeResponse
@@ -2090,7 +2161,7 @@ export type DowngradeResponse = Message<"etcdserverpb.DowngradeResponse"> & {
  * Use `create(DowngradeResponseSchema)` to create a new message.
  */
 export const DowngradeResponseSchema: GenMessage<DowngradeResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 62);
+  messageDesc(file_rpc, 64);
 
 /**
  * @generated from message etcdserverpb.AuthEnableRequest
@@ -2103,7 +2174,7 @@ export type AuthEnableRequest = Message<"etcdserverpb.AuthEnableRequest"> & {
  * Use `create(AuthEnableRequestSchema)` to create a new message.
  */
 export const AuthEnableRequestSchema: GenMessage<AuthEnableRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 63);
+  messageDesc(file_rpc, 65);
 
 /**
  * @generated from message etcdserverpb.AuthEnableResponse
@@ -2120,7 +2191,7 @@ export type AuthEnableResponse = Message<"etcdserverpb.AuthEnableResponse"> & {
  * Use `create(AuthEnableResponseSchema)` to create a new message.
  */
 export const AuthEnableResponseSchema: GenMessage<AuthEnableResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 64);
+  messageDesc(file_rpc, 66);
 
 /**
  * @generated from message etcdserverpb.AuthDisableRequest
@@ -2133,7 +2204,7 @@ export type AuthDisableRequest = Message<"etcdserverpb.AuthDisableRequest"> & {
  * Use `create(AuthDisableRequestSchema)` to create a new message.
  */
 export const AuthDisableRequestSchema: GenMessage<AuthDisableRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 65);
+  messageDesc(file_rpc, 67);
 
 /**
  * @generated from message etcdserverpb.AuthDisableResponse
@@ -2150,7 +2221,7 @@ export type AuthDisableResponse = Message<"etcdserverpb.AuthDisableResponse"> & 
  * Use `create(AuthDisableResponseSchema)` to create a new message.
  */
 export const AuthDisableResponseSchema: GenMessage<AuthDisableResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 66);
+  messageDesc(file_rpc, 68);
 
 /**
  * @generated from message etcdserverpb.AuthStatusRequest
@@ -2163,7 +2234,7 @@ export type AuthStatusRequest = Message<"etcdserverpb.AuthStatusRequest"> & {
  * Use `create(AuthStatusRequestSchema)` to create a new message.
  */
 export const AuthStatusRequestSchema: GenMessage<AuthStatusRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 67);
+  messageDesc(file_rpc, 69);
 
 /**
  * @generated from message etcdserverpb.AuthStatusResponse
@@ -2192,7 +2263,7 @@ export type AuthStatusResponse = Message<"etcdserverpb.AuthStatusResponse"> & {
  * Use `create(AuthStatusResponseSchema)` to create a new message.
  */
 export const AuthStatusResponseSchema: GenMessage<AuthStatusResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 68);
+  messageDesc(file_rpc, 70);
 
 /**
  * @generated from message etcdserverpb.AuthenticateRequest
@@ -2214,7 +2285,7 @@ export type AuthenticateRequest = Message<"etcdserverpb.AuthenticateRequest"> & 
  * Use `create(AuthenticateRequestSchema)` to create a new message.
  */
 export const AuthenticateRequestSchema: GenMessage<AuthenticateRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 69);
+  messageDesc(file_rpc, 71);
 
 /**
  * @generated from message etcdserverpb.AuthenticateResponse
@@ -2236,7 +2307,7 @@ export type AuthenticateResponse = Message<"etcdserverpb.AuthenticateResponse"> 
  * Use `create(AuthenticateResponseSchema)` to create a new message.
  */
 export const AuthenticateResponseSchema: GenMessage<AuthenticateResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 70);
+  messageDesc(file_rpc, 72);
 
 /**
  * @generated from message etcdserverpb.AuthUserAddRequest
@@ -2268,7 +2339,7 @@ export type AuthUserAddRequest = Message<"etcdserverpb.AuthUserAddRequest"> & {
  * Use `create(AuthUserAddRequestSchema)` to create a new message.
  */
 export const AuthUserAddRequestSchema: GenMessage<AuthUserAddRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 71);
+  messageDesc(file_rpc, 73);
 
 /**
  * @generated from message etcdserverpb.AuthUserAddResponse
@@ -2285,7 +2356,7 @@ export type AuthUserAddResponse = Message<"etcdserverpb.AuthUserAddResponse"> & 
  * Use `create(AuthUserAddResponseSchema)` to create a new message.
  */
 export const AuthUserAddResponseSchema: GenMessage<AuthUserAddResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 72);
+  messageDesc(file_rpc, 74);
 
 /**
  * @generated from message etcdserverpb.AuthUserGetRequest
@@ -2302,7 +2373,7 @@ export type AuthUserGetRequest = Message<"etcdserverpb.AuthUserGetRequest"> & {
  * Use `create(AuthUserGetRequestSchema)` to create a new message.
  */
 export const AuthUserGetRequestSchema: GenMessage<AuthUserGetRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 73);
+  messageDesc(file_rpc, 75);
 
 /**
  * @generated from message etcdserverpb.AuthUserGetResponse
@@ -2324,7 +2395,7 @@ export type AuthUserGetResponse = Message<"etcdserverpb.AuthUserGetResponse"> & 
  * Use `create(AuthUserGetResponseSchema)` to create a new message.
  */
 export const AuthUserGetResponseSchema: GenMessage<AuthUserGetResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 74);
+  messageDesc(file_rpc, 76);
 
 /**
  * @generated from message etcdserverpb.AuthUserListRequest
@@ -2337,7 +2408,7 @@ export type AuthUserListRequest = Message<"etcdserverpb.AuthUserListRequest"> & 
  * Use `create(AuthUserListRequestSchema)` to create a new message.
  */
 export const AuthUserListRequestSchema: GenMessage<AuthUserListRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 75);
+  messageDesc(file_rpc, 77);
 
 /**
  * @generated from message etcdserverpb.AuthUserListResponse
@@ -2359,7 +2430,7 @@ export type AuthUserListResponse = Message<"etcdserverpb.AuthUserListResponse"> 
  * Use `create(AuthUserListResponseSchema)` to create a new message.
  */
 export const AuthUserListResponseSchema: GenMessage<AuthUserListResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 76);
+  messageDesc(file_rpc, 78);
 
 /**
  * @generated from message etcdserverpb.AuthUserDeleteRequest
@@ -2376,7 +2447,7 @@ export type AuthUserDeleteRequest = Message<"etcdserverpb.AuthUserDeleteRequest"
  * Use `create(AuthUserDeleteRequestSchema)` to create a new message.
  */
 export const AuthUserDeleteRequestSchema: GenMessage<AuthUserDeleteRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 77);
+  messageDesc(file_rpc, 79);
 
 /**
  * @generated from message etcdserverpb.AuthUserDeleteResponse
@@ -2393,7 +2464,7 @@ export type AuthUserDeleteResponse = Message<"etcdserverpb.AuthUserDeleteRespons
  * Use `create(AuthUserDeleteResponseSchema)` to create a new message.
  */
 export const AuthUserDeleteResponseSchema: GenMessage<AuthUserDeleteResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 78);
+  messageDesc(file_rpc, 80);
 
 /**
  * @generated from message etcdserverpb.AuthUserChangePasswordRequest
@@ -2420,7 +2491,7 @@ export type AuthUserChangePasswordRequest = Message<"etcdserverpb.AuthUserChange
  * Use `create(AuthUserChangePasswordRequestSchema)` to create a new message.
  */
 export const AuthUserChangePasswordRequestSchema: GenMessage<AuthUserChangePasswordRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 79);
+  messageDesc(file_rpc, 81);
 
 /**
  * @generated from message etcdserverpb.AuthUserChangePasswordResponse
@@ -2437,7 +2508,7 @@ export type AuthUserChangePasswordResponse = Message<"etcdserverpb.AuthUserChang
  * Use `create(AuthUserChangePasswordResponseSchema)` to create a new message.
  */
 export const AuthUserChangePasswordResponseSchema: GenMessage<AuthUserChangePasswordResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 80);
+  messageDesc(file_rpc, 82);
 
 /**
  * @generated from message etcdserverpb.AuthUserGrantRoleRequest
@@ -2459,7 +2530,7 @@ export type AuthUserGrantRoleRequest = Message<"etcdserverpb.AuthUserGrantRoleRe
  * Use `create(AuthUserGrantRoleRequestSchema)` to create a new message.
  */
 export const AuthUserGrantRoleRequestSchema: GenMessage<AuthUserGrantRoleRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 81);
+  messageDesc(file_rpc, 83);
 
 /**
  * @generated from message etcdserverpb.AuthUserGrantRoleResponse
@@ -2476,7 +2547,7 @@ export type AuthUserGrantRoleResponse = Message<"etcdserverpb.AuthUserGrantRoleR
  * Use `create(AuthUserGrantRoleResponseSchema)` to create a new message.
  */
 export const AuthUserGrantRoleResponseSchema: GenMessage<AuthUserGrantRoleResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 82);
+  messageDesc(file_rpc, 84);
 
 /**
  * @generated from message etcdserverpb.AuthUserRevokeRoleRequest
@@ -2498,7 +2569,7 @@ export type AuthUserRevokeRoleRequest = Message<"etcdserverpb.AuthUserRevokeRole
  * Use `create(AuthUserRevokeRoleRequestSchema)` to create a new message.
  */
 export const AuthUserRevokeRoleRequestSchema: GenMessage<AuthUserRevokeRoleRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 83);
+  messageDesc(file_rpc, 85);
 
 /**
  * @generated from message etcdserverpb.AuthUserRevokeRoleResponse
@@ -2515,7 +2586,7 @@ export type AuthUserRevokeRoleResponse = Message<"etcdserverpb.AuthUserRevokeRol
  * Use `create(AuthUserRevokeRoleResponseSchema)` to create a new message.
  */
 export const AuthUserRevokeRoleResponseSchema: GenMessage<AuthUserRevokeRoleResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 84);
+  messageDesc(file_rpc, 86);
 
 /**
  * @generated from message etcdserverpb.AuthRoleAddRequest
@@ -2532,7 +2603,7 @@ export type AuthRoleAddRequest = Message<"etcdserverpb.AuthRoleAddRequest"> & {
  * Use `create(AuthRoleAddRequestSchema)` to create a new message.
  */
 export const AuthRoleAddRequestSchema: GenMessage<AuthRoleAddRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 85);
+  messageDesc(file_rpc, 87);
 
 /**
  * @generated from message etcdserverpb.AuthRoleAddResponse
@@ -2549,7 +2620,7 @@ export type AuthRoleAddResponse = Message<"etcdserverpb.AuthRoleAddResponse"> & 
  * Use `create(AuthRoleAddResponseSchema)` to create a new message.
  */
 export const AuthRoleAddResponseSchema: GenMessage<AuthRoleAddResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 86);
+  messageDesc(file_rpc, 88);
 
 /**
  * @generated from message etcdserverpb.AuthRoleGetRequest
@@ -2566,7 +2637,7 @@ export type AuthRoleGetRequest = Message<"etcdserverpb.AuthRoleGetRequest"> & {
  * Use `create(AuthRoleGetRequestSchema)` to create a new message.
  */
 export const AuthRoleGetRequestSchema: GenMessage<AuthRoleGetRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 87);
+  messageDesc(file_rpc, 89);
 
 /**
  * @generated from message etcdserverpb.AuthRoleGetResponse
@@ -2588,7 +2659,7 @@ export type AuthRoleGetResponse = Message<"etcdserverpb.AuthRoleGetResponse"> & 
  * Use `create(AuthRoleGetResponseSchema)` to create a new message.
  */
 export const AuthRoleGetResponseSchema: GenMessage<AuthRoleGetResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 88);
+  messageDesc(file_rpc, 90);
 
 /**
  * @generated from message etcdserverpb.AuthRoleListRequest
@@ -2601,7 +2672,7 @@ export type AuthRoleListRequest = Message<"etcdserverpb.AuthRoleListRequest"> & 
  * Use `create(AuthRoleListRequestSchema)` to create a new message.
  */
 export const AuthRoleListRequestSchema: GenMessage<AuthRoleListRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 89);
+  messageDesc(file_rpc, 91);
 
 /**
  * @generated from message etcdserverpb.AuthRoleListResponse
@@ -2623,7 +2694,7 @@ export type AuthRoleListResponse = Message<"etcdserverpb.AuthRoleListResponse"> 
  * Use `create(AuthRoleListResponseSchema)` to create a new message.
  */
 export const AuthRoleListResponseSchema: GenMessage<AuthRoleListResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 90);
+  messageDesc(file_rpc, 92);
 
 /**
  * @generated from message etcdserverpb.AuthRoleDeleteRequest
@@ -2640,7 +2711,7 @@ export type AuthRoleDeleteRequest = Message<"etcdserverpb.AuthRoleDeleteRequest"
  * Use `create(AuthRoleDeleteRequestSchema)` to create a new message.
  */
 export const AuthRoleDeleteRequestSchema: GenMessage<AuthRoleDeleteRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 91);
+  messageDesc(file_rpc, 93);
 
 /**
  * @generated from message etcdserverpb.AuthRoleDeleteResponse
@@ -2657,7 +2728,7 @@ export type AuthRoleDeleteResponse = Message<"etcdserverpb.AuthRoleDeleteRespons
  * Use `create(AuthRoleDeleteResponseSchema)` to create a new message.
  */
 export const AuthRoleDeleteResponseSchema: GenMessage<AuthRoleDeleteResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 92);
+  messageDesc(file_rpc, 94);
 
 /**
  * @generated from message etcdserverpb.AuthRoleGrantPermissionRequest
@@ -2679,7 +2750,7 @@ export type AuthRoleGrantPermissionRequest = Message<"etcdserverpb.AuthRoleGrant
  * Use `create(AuthRoleGrantPermissionRequestSchema)` to create a new message.
  */
 export const AuthRoleGrantPermissionRequestSchema: GenMessage<AuthRoleGrantPermissionRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 93);
+  messageDesc(file_rpc, 95);
 
 /**
  * @generated from message etcdserverpb.AuthRoleGrantPermissionResponse
@@ -2696,7 +2767,7 @@ export type AuthRoleGrantPermissionResponse = Message<"etcdserverpb.AuthRoleGran
  * Use `create(AuthRoleGrantPermissionResponseSchema)` to create a new message.
  */
 export const AuthRoleGrantPermissionResponseSchema: GenMessage<AuthRoleGrantPermissionResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 94);
+  messageDesc(file_rpc, 96);
 
 /**
  * @generated from message etcdserverpb.AuthRoleRevokePermissionRequest
@@ -2723,7 +2794,7 @@ export type AuthRoleRevokePermissionRequest = Message<"etcdserverpb.AuthRoleRevo
  * Use `create(AuthRoleRevokePermissionRequestSchema)` to create a new message.
  */
 export const AuthRoleRevokePermissionRequestSchema: GenMessage<AuthRoleRevokePermissionRequest> = /*@__PURE__*/
-  messageDesc(file_rpc, 95);
+  messageDesc(file_rpc, 97);
 
 /**
  * @generated from message etcdserverpb.AuthRoleRevokePermissionResponse
@@ -2740,7 +2811,7 @@ export type AuthRoleRevokePermissionResponse = Message<"etcdserverpb.AuthRoleRev
  * Use `create(AuthRoleRevokePermissionResponseSchema)` to create a new message.
  */
 export const AuthRoleRevokePermissionResponseSchema: GenMessage<AuthRoleRevokePermissionResponse> = /*@__PURE__*/
-  messageDesc(file_rpc, 96);
+  messageDesc(file_rpc, 98);
 
 /**
  * @generated from enum etcdserverpb.AlarmType

@@ -113,7 +113,9 @@ function encodeIncrement({ header, value }: IncrementResponse): Uint8Array {
   return writer.written;
 }
 
-function encodeTxn({ header, succeeded, responses }: TxnResponse): Uint8Array {
+function encodeTxn(response: TxnResponse): Uint8Array {
+  const { header, succeeded, responses, backoff } = response;
+  if (backoff) return toBinary(TxnResponseSchema, response);
   const parts = responses.map(encodeOp);
   let size = fieldSize(header, headerSize) + (succeeded ? 2 : 0);
   for (const part of parts) size += messageSize(part === null ? 0 : messageSize(part.bytes.length));

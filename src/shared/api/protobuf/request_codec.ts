@@ -1,4 +1,5 @@
 import type {
+  Attempt,
   Compare,
   DeleteRangeRequest,
   PutRequest,
@@ -27,7 +28,8 @@ const PUT = {
 };
 const RANGE = { key: 10, rangeEnd: 18, limit: 24, revision: 32, serializable: 56, keysOnly: 64 };
 const DELETE = { key: 10, rangeEnd: 18, prevKv: 24 };
-const TXN = { compare: 10, success: 18, failure: 26 };
+const TXN = { compare: 10, success: 18, failure: 26, attempt: 8_010 };
+const ATTEMPT = { pausedMs: 8, timeoutMs: 16 };
 const OP = { range: 10, put: 18, deleteRange: 26 };
 const COMPARE = {
   result: 8,
@@ -112,9 +114,16 @@ export function decodeDeleteRange(reader: WireReader): DeleteRangeRequest | null
 export function decodeTxn(reader: WireReader): TxnRequest | null {
   const txn = blankTxn();
   while (!reader.done) {
-    const tag = reader.bytes[reader.offset++];
-    const part = readMessage(reader);
+    const start = reader.offset;
+    const tag = reader.varint();
+    const part = reader.offset - start > 2 ? null : readMessage(reader);
     if (part === null) return null;
+    if (tag === TXN.attempt) {
+      const attempt = txn.attempt ? null : decodeAttempt(part);
+      if (attempt === null) return null;
+      txn.attempt = attempt;
+      continue;
+    }
     if (tag === TXN.compare) {
       const compare = decodeCompare(part);
       if (compare === null) return null;
@@ -128,6 +137,19 @@ export function decodeTxn(reader: WireReader): TxnRequest | null {
     else return null;
   }
   return txn;
+}
+
+function decodeAttempt(reader: WireReader): Attempt | null {
+  const attempt: Attempt = { $typeName: 'etcdserverpb.Attempt', pausedMs: 0, timeoutMs: 0 };
+  while (!reader.done) {
+    const tag = reader.bytes[reader.offset++];
+    const value = reader.varint();
+    if (value < 0 || value > MAX_INT32) return null;
+    if (tag === ATTEMPT.pausedMs) attempt.pausedMs = value;
+    else if (tag === ATTEMPT.timeoutMs) attempt.timeoutMs = value;
+    else return null;
+  }
+  return attempt;
 }
 
 /** Nested transactions are rare, and so are operations of several fields. */

@@ -1,0 +1,48 @@
+import { create } from '@bufbuild/protobuf';
+import { expect, it } from 'vitest';
+import { AttemptSchema } from '../../../../shared/api/gen/rpc_pb.ts';
+import { KeyCrowds } from './key_crowds.ts';
+
+const versionAt = (version: number) => ({ version, modRevision: version });
+
+/** A key that changes 20 times a second, after three seconds with so many waiters. */
+function crowded(waiters: number) {
+  const crowds = new KeyCrowds();
+  const lost = (atMs: number, pausedMs: number, timeoutMs: number, key = 'a') =>
+    crowds.lost(
+      key,
+      versionAt(Math.floor(atMs / 50)),
+      create(AttemptSchema, { pausedMs, timeoutMs }),
+      atMs,
+    );
+  for (let ms = 0; ms < 3_000; ms += 1_000 / waiters) lost(ms, 1_000, 0);
+  return lost;
+}
+
+it.each([
+  [180, 0, 10_000, false],
+  [250, 0, 10_000, true],
+  [250, 0, 60_000, false],
+  [250, 500, 10_000, false],
+  [500, 500, 10_000, true],
+  [5_000, 0, 0, false],
+])('%i waiters, a pause of %i ms, a timeout of %i: refused is %s', (count, paused, timeout, is) => {
+  expect(crowded(count)(3_000, paused, timeout).isOverloaded).toBe(is);
+});
+
+it('spreads a burst over a second, and refuses none of its first attempts', () => {
+  const lost = crowded(1);
+  const burst = Array.from({ length: 1_000 }, () => lost(3_000, 0, 10_000));
+  expect(burst.some(({ isOverloaded }) => isOverloaded)).toBe(false);
+  expect(burst[10]?.pauseMs).toBeLessThan(25);
+  expect(burst.at(-1)?.pauseMs).toBe(1_000);
+});
+
+it('admits few newcomers while an overload lasts, and all soon afterwards', () => {
+  const lost = crowded(300);
+  const late = Array.from({ length: 500 }, (_, i) => lost(3_000 + 10 * i, 0, 10_000)).slice(-100);
+  expect(late.filter(({ isOverloaded }) => !isOverloaded).length).toBeLessThan(30);
+  expect(lost(8_000, 0, 10_000, 'b')).toMatchObject({ isOverloaded: false, pauseMs: 0 });
+  const calm = Array.from({ length: 20 }, (_, i) => lost(8_000 + 200 * i, 0, 10_000)).slice(10);
+  expect(calm.some(({ isOverloaded }) => isOverloaded)).toBe(false);
+});

@@ -1,0 +1,82 @@
+import type { Attempt, Backoff } from '../../../../shared/api/gen/rpc_pb.ts';
+import { raceLimits } from '../../../../shared/config/calls/races.ts';
+import { Cache } from '../../../../shared/lib/lru_cache.ts';
+import type { KeyMeta } from '../../../state/mvcc/key_index.ts';
+
+type Current = Pick<KeyMeta, 'version' | 'modRevision'>;
+
+const MISSING: Current = { version: 0, modRevision: 0 };
+
+/** The callers that lose races for one key. The counts fade over a window. */
+interface Crowd extends Current {
+  readonly atMs: number;
+  changes: number;
+  /** The callers that have lost their first attempt, and those of them that were refused. */
+  newcomers: number;
+  refused: number;
+  /** The callers that pause. Each counts with the share of a window that its pause has taken. */
+  waiters: number;
+}
+
+/**
+ * Tells the losers of races when to try again, or to give up, so that they do not fill the member.
+ *
+ * A key's backlog is the time in which it would serve all that wait. The member knows the waiters
+ * only by the pauses that they report. So it keeps no list of them, and neither a stall nor a
+ * caller that has left adds to their number.
+ */
+export class KeyCrowds {
+  readonly #crowds = new Cache<Crowd>(raceLimits.crowdsMax, raceLimits.crowdBytesMax);
+
+  /** Counts an attempt that has lost. */
+  lost(key: string, current: Current | null, attempt: Attempt, nowMs: number): Backoff {
+    const { windowMs, smallBurst, retriesPerChange } = raceLimits;
+    const crowd = this.#crowdAt(key, current ?? MISSING, nowMs);
+    if (attempt.pausedMs === 0) crowd.newcomers++;
+    crowd.waiters += Math.min(1, attempt.pausedMs / windowMs);
+    // A large burst would fill the member before its callers have reported any long pause.
+    const expected = crowd.waiters + Math.max(0, crowd.newcomers - crowd.changes - smallBurst);
+    const pauseMs = Math.min(windowMs, (windowMs * expected) / paceOf(crowd) / retriesPerChange);
+    const isOverloaded = attempt.timeoutMs > 0 && refuses(crowd, attempt);
+    return { $typeName: 'etcdserverpb.Backoff', pauseMs: Math.floor(pauseMs), isOverloaded };
+  }
+
+  #crowdAt(key: string, { version, modRevision }: Current, atMs: number): Crowd {
+    const last = this.#crowds.get(key);
+    const crowd = { atMs, version, modRevision, changes: 0, newcomers: 0, refused: 0, waiters: 0 };
+    if (last) {
+      const kept = Math.exp((last.atMs - atMs) / raceLimits.windowMs);
+      for (const count of ['changes', 'newcomers', 'refused', 'waiters'] as const) {
+        crowd[count] = kept * last[count];
+      }
+      // The version begins again after a deletion. Changes during a lull say nothing of the pace.
+      if (modRevision !== last.modRevision)
+        crowd.changes += kept * Math.max(1, version - last.version);
+    }
+    this.#crowds.set(key, crowd, key.length);
+    return crowd;
+  }
+}
+
+/** The changes in a window, with the one that is on its way. */
+function paceOf({ changes }: Crowd): number {
+  return changes + 1;
+}
+
+/**
+ * Nobody is refused until the backlog exceeds a caller's timeout. The more newcomers are refused
+ * from then on, the shorter it must be: their first attempts nearly keep the key busy.
+ */
+function refuses(crowd: Crowd, { pausedMs, timeoutMs }: Attempt): boolean {
+  const pace = paceOf(crowd);
+  const backlogMs = (raceLimits.windowMs * crowd.waiters) / pace;
+  const servedShare = pace / (pace + crowd.refused);
+  const allowedMs = timeoutMs * Math.max(raceLimits.backlogMin, servedShare ** 2);
+  const isNewcomer = pausedMs === 0;
+  const isRefused = backlogMs > allowedMs * (isNewcomer ? 1 : raceLimits.waiterPatience);
+  if (isNewcomer && isRefused) crowd.refused++;
+  // Pauses would show these two only a window later, and until then all would get the same answer.
+  if (isNewcomer && !isRefused && crowd.refused >= 1) crowd.waiters++;
+  if (!isNewcomer && isRefused) crowd.waiters = Math.max(0, crowd.waiters - 1);
+  return isRefused;
+}

@@ -1,0 +1,182 @@
+import { create } from '@bufbuild/protobuf';
+import { type CallContext, contextAfter } from '../../../../shared/api/call.ts';
+import { type CommandRequest, requestBytes } from '../../../../shared/api/command.ts';
+import {
+  type Attempt,
+  type Backoff,
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  type TxnRequest,
+  type TxnResponse,
+  TxnResponseSchema,
+} from '../../../../shared/api/gen/rpc_pb.ts';
+import { raceLimits } from '../../../../shared/config/calls/races.ts';
+import { equalBytes, mapKey } from '../../../../shared/lib/bytes.ts';
+import type { WriteCallback } from '../../requests/raft_requests.ts';
+import type { Call } from '../../requests/service.ts';
+import type { RunningMember } from '../../running_member.ts';
+import { KeyCrowds } from './key_crowds.ts';
+
+/** A transaction does nothing unless the key's last change has this revision. */
+interface Condition {
+  readonly key: Uint8Array;
+  readonly revision: number;
+}
+
+/** A transaction on its way through the member. */
+interface Racer {
+  readonly command: CommandRequest & { readonly case: 'txn' };
+  readonly conditions: readonly Condition[];
+  readonly call: Call;
+  readonly startMs: number;
+  readonly done: WriteCallback;
+}
+
+/**
+ * Passes transactions to the log, except those that have certainly lost: a read answers them.
+ * "Lost races" in docs/internals/requests.md argues why that is safe.
+ */
+export class Races {
+  readonly #member: RunningMember;
+  readonly #crowds = new KeyCrowds();
+  /** For each condition that a proposed transaction will end, the rivals that wait for it. */
+  readonly #rivals = new Map<string, Set<() => void>>();
+  #waitingBytes = 0;
+
+  constructor(member: RunningMember) {
+    this.#member = member;
+  }
+
+  /** @throws EtcdError if the transaction is rejected at once */
+  write(value: TxnRequest, call: Call, ended: WriteCallback): void {
+    const { attempt } = value;
+    // It must not count towards the limit on the size of the write.
+    if (attempt) value.attempt = undefined;
+    const racer: Racer = {
+      command: { case: 'txn', value, encoded: call.encoded },
+      conditions: conditionsOf(value, call.context),
+      call,
+      startMs: this.#member.environment.nowMs(),
+      done: (outcome) => {
+        const response = outcome.result?.response as TxnResponse | undefined;
+        if (attempt && response?.succeeded === false) {
+          response.backoff = this.#backoff(value, attempt);
+        }
+        ended(outcome);
+      },
+    };
+    if (!this.#awaitsRival(racer)) this.#decide(racer);
+  }
+
+  /** The state does not show a winner that is still in the log, so its rivals wait for it once. */
+  #awaitsRival(racer: Racer): boolean {
+    const rivals = racer.conditions.map((it) => this.#rivals.get(nameOf(it))).find(Boolean);
+    if (!rivals) return false;
+    const bytes = raceLimits.callBytes + requestBytes(racer.command);
+    if (this.#waitingBytes + bytes > raceLimits.waitingBytesMax) return false;
+    const resume = (): void => {
+      if (!rivals.delete(resume)) return;
+      cancel();
+      this.#waitingBytes -= bytes;
+      proceed(racer, () => this.#decide(racer));
+    };
+    const waitMs = Math.min(raceLimits.waitMsMax, (racer.call.context.timeoutMs ?? Infinity) / 2);
+    const cancel = this.#member.environment.setTimer(resume, waitMs);
+    this.#waitingBytes += bytes;
+    rivals.add(resume);
+    return true;
+  }
+
+  #decide(racer: Racer): void {
+    if (!this.#hasLost(racer)) return this.#propose(racer);
+    const value = { ...racer.command.value, success: [] };
+    this.#member.beforeRead({ case: 'txn', value }, this.#contextOf(racer), (error) => {
+      proceed(racer, () => (error ? racer.done({ error }) : this.#answer(racer)));
+    });
+  }
+
+  /** The state now has every write that completed before the call. */
+  #answer(racer: Racer): void {
+    const { requests, machine } = this.#member;
+    if (!this.#hasLost(racer) || !requests.wouldEvaluate(racer.command, racer.call.context)) {
+      return this.#propose(racer);
+    }
+    const [response, { revision }] = [create(TxnResponseSchema), machine];
+    racer.done({ result: { response, revision, firstRevision: null, refusal: null } });
+  }
+
+  #propose(racer: Racer): void {
+    const { command, conditions, done } = racer;
+    const { requests, environment } = this.#member;
+    // Transactions that only check a key, as under a lock, are no rivals of each other.
+    const ending = conditions.filter(({ key }) => changes(command.value, key));
+    const names = ending.map(nameOf).filter((name) => !this.#rivals.has(name));
+    if (names.length === 0) {
+      return requests.write(command, command.value, this.#contextOf(racer), done);
+    }
+    const rivals = new Set<() => void>();
+    let isOver = false;
+    requests.write(command, command.value, this.#contextOf(racer), (outcome) => {
+      isOver = true;
+      for (const name of names) this.#rivals.delete(name);
+      for (const resume of rivals) environment.soon(resume);
+      done(outcome);
+    });
+    if (!isOver) for (const name of names) this.#rivals.set(name, rivals);
+  }
+
+  /** A key never returns to a revision that the store has reached. */
+  #hasLost({ conditions }: Racer): boolean {
+    const { machine } = this.#member;
+    if (machine.isTorn) return false;
+    return conditions.some(({ key, revision }) => {
+      return revision <= machine.revision && machine.reads.summary(key)?.modRevision !== revision;
+    });
+  }
+
+  #backoff({ compare: [first] }: TxnRequest, attempt: Attempt): Backoff | undefined {
+    const { machine, environment } = this.#member;
+    if (!first || machine.isTorn) return undefined;
+    const current = machine.reads.summary(first.key);
+    return this.#crowds.lost(mapKey(first.key), current, attempt, environment.nowMs());
+  }
+
+  #contextOf({ call, startMs }: Racer): CallContext {
+    return contextAfter(call.context, this.#member.environment.nowMs() - startMs);
+  }
+}
+
+/** Empty if only the log may answer the transaction. */
+function conditionsOf({ compare, failure }: TxnRequest, { idempotency }: CallContext): Condition[] {
+  const found: Condition[] = [];
+  // With an identity or conditions, another attempt of the call may compare other revisions.
+  const needsRecord = idempotency?.since || idempotency?.identity || idempotency?.conditions;
+  if (failure.length > 0 || needsRecord) return found;
+  for (const { key, rangeEnd, target, result, targetUnion } of compare) {
+    if (target !== Compare_CompareTarget.MOD || result !== Compare_CompareResult.EQUAL) continue;
+    // A key does return to revision 0, when it is deleted.
+    if (rangeEnd.length > 0 || targetUnion.case !== 'modRevision' || !targetUnion.value) continue;
+    if (found.push({ key, revision: Number(targetUnion.value) }) === raceLimits.keysMax) break;
+  }
+  return found;
+}
+
+function changes({ success }: TxnRequest, key: Uint8Array): boolean {
+  return success.some(({ request }) => {
+    if (!request.case || request.case === 'requestRange') return false;
+    return request.case !== 'requestTxn' && equalBytes(request.value.key, key);
+  });
+}
+
+function nameOf({ key, revision }: Condition): string {
+  return `${revision} ${mapKey(key)}`;
+}
+
+/** After a wait, the dispatcher no longer catches the errors of a call. */
+function proceed({ call }: Racer, step: () => void): void {
+  try {
+    step();
+  } catch (error) {
+    call.fail(error);
+  }
+}

@@ -1,0 +1,27 @@
+/** Transactions that race for a key: see docs/internals/requests.md. */
+export const raceLimits = {
+  /** The member looks up so many compared keys ahead of the log. Each may cost a row. */
+  keysMax: 16,
+  /** A rival waits for a usual write, also between regions, but not for a stall. */
+  waitMsMax: 500,
+  /** Rivals wait outside the line of writes, so they need their own bound on memory. */
+  waitingBytesMax: 2 * 1024 * 1024,
+  /** What a waiting call holds besides its request. */
+  callBytes: 1_024,
+  /** The keys whose crowds a member follows, and their size. A busy key is always a recent one. */
+  crowdsMax: 256,
+  crowdBytesMax: 256 * 1024,
+  /** The time over which a crowd is averaged: the longest pause of a caller. */
+  windowMs: 1_000,
+  /** So many retries for each change leave a key hardly idle. More would only be lost. */
+  retriesPerChange: 4,
+  /** So many callers at once are served soonest by their own short pauses. */
+  smallBurst: 20,
+  /**
+   * A caller that already waits accepts this multiple of a newcomer's backlog. A key gets faster as
+   * its crowd shrinks, so it may still serve a burst that seems somewhat too large.
+   */
+  waiterPatience: 2,
+  /** A backlog of this share of the timeout is always allowed. Without one the key would idle. */
+  backlogMin: 0.1,
+} as const;
