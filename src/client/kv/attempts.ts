@@ -1,32 +1,54 @@
-import { deadlineExceeded } from '../error.ts';
+import type { Backoff, TxnRequest, TxnResponse } from '../../shared/api/gen/messages.ts';
+import { callWithDeadlines } from '../deadline.ts';
+import { Code, deadlineExceeded, EtcdError } from '../error.ts';
 import { type Limits, nowMs, sleep } from '../limits.ts';
 import { Calls } from '../transport/calls.ts';
+import type { Init } from '../transport/channel.ts';
 
-/** A write that took longer has met a stall, which says little about the next one. */
+/** A write needs this multiple of the longest one before it, but no time for another stall. */
+const RESERVE = 1.5;
 const RESERVE_MS_MAX = 1_000;
+/** Where a member sets the pace, a pause takes at most this share of the caller's time. */
+const PAUSE_SHARE = 1 / 8;
+const LAST_PAUSE_MS = 100;
+
+const OVERLOADED =
+  'more clients change this key than it can serve, and this change was not made: ' +
+  'try later, count with increment(), or spread the data over more keys';
 
 /** Paces the attempts of one operation that reads, and then writes if nothing has changed. */
 export class Attempts {
+  readonly #calls: Calls;
   readonly #limits: Limits;
-  readonly #closed: AbortSignal;
+  readonly #timeoutMs: number;
   #conflicts = 0;
+  #pausedMs = 0;
+  /** The member's advice after the last conflict. etcd and earlier releases give none. */
+  #backoff: Backoff | undefined;
   /** The time that the next write may need. The first write begins however little is left. */
   #reserveMs = 0;
 
   constructor(calls: Calls, limits: Limits) {
+    this.#calls = calls;
     this.#limits = limits;
-    this.#closed = calls.closed;
+    this.#timeoutMs = Math.ceil(limits.deadlineMs - nowMs());
   }
 
   /**
    * Sends the write of an attempt, unless the timeout would cut it and leave its outcome unknown.
-   * @throws EtcdError with the outcome `none` in that case
+   * @param request its first comparison is of the key that others are most likely to change
+   * @throws EtcdError, with the outcome `none` if the time is too short or that key is overloaded
    */
-  async write<T>(send: () => Promise<T>): Promise<T> {
+  async commit(request: Init<TxnRequest>): Promise<TxnResponse> {
     this.#requireTime(0);
     const sentMs = nowMs();
-    const response = await send();
-    this.#reserveMs = Math.min(RESERVE_MS_MAX, 2 * (nowMs() - sentMs));
+    const timeoutMs = this.#timeoutMs < 2 ** 32 ? this.#timeoutMs : 0;
+    const asking = { ...request, attempt: { pausedMs: this.#pausedMs, timeoutMs } };
+    const response = await callWithDeadlines(this.#calls, '/v3/kv/txn', asking, this.#limits);
+    if (response.backoff?.isOverloaded) throw new EtcdError(Code.aborted, OVERLOADED);
+    this.#backoff = response.backoff;
+    const neededMs = Math.min(RESERVE_MS_MAX, RESERVE * (nowMs() - sentMs));
+    this.#reserveMs = Math.max(this.#reserveMs, neededMs);
     return response;
   }
 
@@ -35,9 +57,17 @@ export class Attempts {
    * @throws EtcdError with the outcome `none` if no further write fits, or the reason of a signal
    */
   async pause(): Promise<void> {
-    const pauseMs = Calls.pauseMs(++this.#conflicts);
+    let pauseMs = Calls.pauseMs(++this.#conflicts);
+    if (this.#backoff) {
+      // Who has waited longest would otherwise get the fewest further attempts.
+      const urgentMs = Math.max(LAST_PAUSE_MS, PAUSE_SHARE * (this.#limits.deadlineMs - nowMs()));
+      const advisedMs = Math.min(this.#backoff.pauseMs, PAUSE_SHARE * this.#timeoutMs);
+      const jitter = 0.5 + Math.random() / 2;
+      pauseMs = Math.max(Math.min(pauseMs, jitter * urgentMs), jitter * advisedMs);
+    }
     this.#requireTime(pauseMs);
-    await sleep(pauseMs, this.#limits.signal, this.#closed);
+    this.#pausedMs = Math.ceil(pauseMs);
+    await sleep(pauseMs, this.#limits.signal, this.#calls.closed);
   }
 
   #requireTime(afterMs: number): void {

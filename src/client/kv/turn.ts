@@ -1,4 +1,5 @@
 import type { KeyValue } from '../../shared/api/gen/messages.ts';
+import { mayWakeOthers } from '../../shared/lib/cross_request.ts';
 import { deadlineExceeded } from '../error.ts';
 import { HangUp, type Limits, nowMs, sleep } from '../limits.ts';
 
@@ -14,6 +15,12 @@ const CHECK_MS = 25;
 const CHECK_MS_PER_WAITER = 5;
 /** A request that the platform has ended never leaves its line. */
 const LINE_MS_MAX = 60_000;
+/** After so many turns without a read, a line gives way to clients that it may not know of. */
+const UNREAD_TURNS_MAX = 2;
+/** For this long after another client has changed the key, a line gives way in each turn. */
+const RIVAL_MS = 10_000;
+/** A line gives way only while its calls have this multiple of the time that they need. */
+const SPARE_TIME = 1.5;
 
 /** A key as it was at a revision. */
 export interface Seen {
@@ -24,7 +31,14 @@ export interface Seen {
 /** The open updates of one key. */
 interface Line {
   calls: number;
+  callsMax: number;
   joinedMs: number;
+  /** The turns since the line last gave way, or was longer than ever. */
+  unreadTurns: number;
+  /** How long the last holder took to compute its value and write it. */
+  turnMs: number;
+  /** When a holder last found a change by another client. */
+  rivalMs: number;
   /** When a function last overstayed its turn. */
   stalledMs: number;
   /** The newest that one of them has read or written. */
@@ -62,7 +76,10 @@ export class Turn {
 
   constructor(lines: Lines, name: string, limits: Limits, closed: AbortSignal) {
     const line = lines.get(name) ?? newLine();
-    line.calls++;
+    if (++line.calls > line.callsMax) {
+      line.callsMax = line.calls;
+      line.unreadTurns = 0;
+    }
     line.joinedMs = nowMs();
     lines.delete(name);
     for (const [other, { joinedMs }] of lines) {
@@ -81,6 +98,8 @@ export class Turn {
   async read(reading: Promise<Seen>): Promise<Seen> {
     const before = this.#line.newest;
     const seen = await reading;
+    const isChanged = seen.kv?.modRevision !== before?.kv?.modRevision;
+    if (isChanged && this.#line.holder?.turn === this) this.#line.rivalMs = nowMs();
     // It is newer than what was known before it began, even if a restore has lowered the revision.
     if (this.#line.newest === before) this.#line.newest = seen;
     else this.#share(seen);
@@ -120,8 +139,25 @@ export class Turn {
     return this.#isDismissed ? this.take() : null;
   }
 
+  /**
+   * Whether the holder should read the key although it knows it. Another client must read before it
+   * writes, so it never wins against turns that write at once. A line that grows or is short of
+   * time cannot afford the read.
+   */
+  givesWay(): boolean {
+    const line = this.#line;
+    if (line.holder?.turn !== this) return false;
+    const hasRival = nowMs() < line.rivalMs + RIVAL_MS;
+    if (line.unreadTurns++ < UNREAD_TURNS_MAX && !hasRival) return false;
+    const endMs = nowMs() + SPARE_TIME * line.calls * line.turnMs;
+    if ([this, ...line.waiting].some((turn) => turn.#limits.deadlineMs < endMs)) return false;
+    line.unreadTurns = 0;
+    return true;
+  }
+
   wrote(seen: Seen): void {
     this.#hasWritten = true;
+    this.#line.turnMs = nowMs() - this.#seenMs;
     this.#share(seen);
   }
 
@@ -182,16 +218,16 @@ export class Turn {
 }
 
 function newLine(): Line {
-  const waiting = new Set<Turn>();
-  return { calls: 0, joinedMs: 0, stalledMs: -Infinity, newest: null, holder: null, waiting };
-}
-
-/** Without this flag, a Worker would continue the woken call in the wrong request. */
-function mayWakeOthers(): boolean {
-  const { Cloudflare } = globalThis as {
-    Cloudflare?: { compatibilityFlags?: Record<string, boolean> };
+  return {
+    calls: 0,
+    callsMax: 0,
+    joinedMs: 0,
+    unreadTurns: 0,
+    turnMs: 0,
+    rivalMs: -Infinity,
+    stalledMs: -Infinity,
+    newest: null,
+    holder: null,
+    waiting: new Set(),
   };
-  return (
-    !Cloudflare || !!Cloudflare.compatibilityFlags?.['handle_cross_request_promise_resolution']
-  );
 }

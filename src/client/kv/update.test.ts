@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { seededPrng } from '../../shared/lib/prng.ts';
-import { Etcd, type EtcdError, type KeyValue } from '../index.ts';
+import { Code, Etcd, type EtcdError, type KeyValue } from '../index.ts';
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -86,7 +86,8 @@ describe('the updates of one client do not defeat each other', () => {
     const server = new Server();
     const [results] = await timed(arrivals(80, perSecond, () => update(server.etcd)));
     expect(new Set(results.map((kv) => kv?.number())).size).toBe(80);
-    expect(server).toMatchObject({ value: '80', reads: 80, conflicts: 0 });
+    expect(server).toMatchObject({ value: '80', conflicts: 0 });
+    expect(server.reads).toBeLessThanOrEqual(80 + 80 / 3);
   });
 
   it('with a slow function', async () => {
@@ -121,6 +122,43 @@ it('the updates of two clients all take effect', async () => {
   const clients = [server.etcd, server.client()];
   await timed(Promise.all(times(30, (i) => clients[i % 2]?.update('n', add))));
   expect(server.value).toBe('30');
+});
+
+describe('a busy client', () => {
+  it.each([2, 4, 30])('with %i workers leaves room for the updates of others', async (workers) => {
+    const server = new Server();
+    let isOver = false;
+    const work = async () => {
+      while (!isOver) await server.etcd.update('n', add);
+    };
+    const others = arrivals(20, 1, () => server.client().update('n', add));
+    const ended = others.catch(String).finally(() => {
+      isOver = true;
+    });
+    const [[results]] = await timed(Promise.all([ended, ...times(workers, work)]));
+    expect(results).toHaveLength(20);
+  });
+
+  it.each([
+    [245, 1e6],
+    [310, 100],
+  ])('serves %i calls at %i a second, which need nearly all of their time', async (count, rate) => {
+    const server = new Server();
+    await timed(arrivals(count, rate, () => server.etcd.update('n', add)));
+    expect(server.value).toBe(`${count}`);
+  });
+});
+
+it('an update that always loses begins no write that its timeout would cut', async () => {
+  const server = new Server();
+  const lose = () => {
+    server.kv = { value: '', mod_revision: ++server.revision };
+    return 'lost';
+  };
+  for (let timeoutMs = 100; timeoutMs < 500; timeoutMs += 10) {
+    const [error] = await timed(server.etcd.update('n', lose, { timeoutMs }).catch((it) => it));
+    expect(error).toMatchObject({ code: Code.deadlineExceeded, outcome: 'none' });
+  }
 });
 
 it('updates that turn out to change nothing run side by side', async () => {

@@ -1,6 +1,6 @@
 import { refuseExpiry } from '../../shared/api/expiry_options.ts';
 import type { RequestOp } from '../../shared/api/gen/messages.ts';
-import { callWithDeadlines, EXPIRY_ADVICE } from '../deadline.ts';
+import { EXPIRY_ADVICE } from '../deadline.ts';
 import { type Bytes, bytesOf, type KeySpace, type Value } from '../key_space.ts';
 import type { Limits } from '../limits.ts';
 import type { CallOptions } from '../options.ts';
@@ -46,6 +46,7 @@ export async function update(
   const { requestPut: created } = expiring.op();
   const key = space.full(name);
   const limits = calls.limits(options);
+  const attempts = new Attempts(calls, limits);
   /** @returns null after a conflict */
   const write = async ({ kv }: Seen, value: Uint8Array | null): Promise<Seen | null> => {
     const keepsLease = kv && (kv.lease || !ensureTtl);
@@ -56,7 +57,7 @@ export async function update(
     // Only a read tells the lease id of a new deadline.
     if (!keepsLease && (ttl || expiresAt)) success.push({ requestRange: { key, keysOnly: true } });
     const compare = [comparison(key, 'Mod', '==', kv?.modRevision ?? 0)];
-    const txn = await callWithDeadlines(calls, '/v3/kv/txn', { compare, success }, limits);
+    const txn = await attempts.commit({ compare, success });
     if (!txn.succeeded) return null;
     const revision = txn.header?.revision ?? 0;
     const { createRevision = revision, version = 0 } = kv ?? {};
@@ -64,7 +65,6 @@ export async function update(
     const written = { key, createRevision, modRevision: revision, version: version + 1, lease };
     return { revision, kv: value ? { ...written, value } : undefined };
   };
-  const attempts = new Attempts(calls, limits);
   const turn = calls.turn(key, limits);
   try {
     let seen = await turn.read(read(calls, key, limits));
@@ -75,10 +75,10 @@ export async function update(
       const value = next === null ? null : bytesOf(next);
       const newer = await turn.take();
       if (newer && newer !== 'defeated') {
-        seen = newer;
+        seen = turn.givesWay() ? await turn.read(read(calls, key, limits)) : newer;
         continue;
       }
-      const written = newer ? null : await attempts.write(() => write(seen, value));
+      const written = newer ? null : await write(seen, value);
       if (written) {
         turn.wrote(written);
         return copyOf(written, space);

@@ -82,8 +82,7 @@ async function transact<T>(
     const run = await before(prepare());
     if (run) {
       const { result, txn } = run;
-      if (!txn || (await attempts.write(() => txn.options(left()).commit())).succeeded)
-        return result;
+      if (!txn || (await attempts.commit(txn.op().requestTxn ?? {})).succeeded) return result;
     }
     keys = draft.keys;
     // A run that has read nothing has only guessed wrong, and has no rival to wait for.
