@@ -86,6 +86,8 @@ export const SERVICE_HUNTS: Hunts = {
     'idempotency-keys-not-in-snapshot',
     'late-first-attempt-applied',
     'repeat-has-new-revision',
+    'race-lost-to-itself',
+    'race-lost-without-read-index',
   ],
   deadlines: [
     'read-shows-overdue',

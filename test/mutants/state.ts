@@ -102,6 +102,30 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'race-lost-to-itself',
+    origin: 'Raft thesis §6.3: every attempt has the result of the one that was applied',
+    effect: 'a read tells a transaction that it has lost, although its other attempt has won',
+    edits: [
+      {
+        file: 'src/server/member/requests/raft_requests.ts',
+        find: 'return this.#recorded(request, request.value',
+        replace: 'return MUTATED || this.#recorded(request, request.value',
+      },
+    ],
+  },
+  {
+    name: 'race-lost-without-read-index',
+    origin: 'Raft thesis §6.4',
+    effect: 'a member that lags answers a lost transaction from its old state',
+    edits: [
+      {
+        file: 'src/server/member/rpc/races/races.ts',
+        find: 'this.#member.beforeRead(',
+        replace: 'if (MUTATED) return this.#answer(racer); this.#member.beforeRead(',
+      },
+    ],
+  },
+  {
     name: 'compaction-drops-tombstone',
     origin: 'etcd #18089 and #19179',
     effect: 'compaction drops the deletion at the compact revision, so that a watch misses it',

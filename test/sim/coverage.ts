@@ -59,6 +59,7 @@ export const COVERAGE_KINDS = [
   'repeatsRecognized',
   'repeatsApplied',
   'repeatsRefused',
+  'racesLostByRead',
   'leasesExpired',
   'expiriesVoid',
   'watchesCreated',

@@ -15,6 +15,7 @@ import { EdgeWorkload } from './workloads/edge.ts';
 import { LeaseWorkload } from './workloads/leases.ts';
 import { LockWorkload } from './workloads/locks.ts';
 import { OperatorWorkload } from './workloads/operator.ts';
+import { RacingClients } from './workloads/races.ts';
 import { RESET_LIMITS, RESET_TTL_SECONDS_MAX, ResetWorkload } from './workloads/resets.ts';
 import { Scene } from './workloads/scene.ts';
 import { V2Workload } from './workloads/v2.ts';
@@ -80,6 +81,10 @@ async function runPhases(world: World): Promise<void> {
   const workload = workloadOf(scene, cluster, clients);
   clients.start();
   workload?.start();
+  // Races fill the small idempotency record, so a third of the runs leave it to the counters.
+  if (plan.profile === 'counters' && plan.seed % 3 < 2) {
+    new RacingClients(scene, checkers.committed).start();
+  }
   nemesis.start();
   if (plan.quiesceAfterMs > 0) evictSleepers(world, cluster);
   await world.run(plan.faultsMs * 1000);
