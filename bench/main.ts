@@ -3,6 +3,7 @@ import { messageOf, StartError } from '../src/node/common/start_error.ts';
 import { measureBounds } from './bounds/bounds.ts';
 import { builtinGenerator } from './builtin.ts';
 import { measureBulk } from './bulk/bulk.ts';
+import { measureBusyKey } from './busy_key.ts';
 import { renderChart } from './chart.ts';
 import { startCluster, startOther } from './cluster.ts';
 import { measureClusters } from './clusters/clusters.ts';
@@ -73,6 +74,10 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
       const tables = (part === 'views' ? measureViews : measureCold)(options.against, signal);
       console.log(`\n${await tables}`);
     }
+    return;
+  }
+  if (options.busyKey) {
+    for await (const table of measureBusyKey(options.against, progress)) console.log(`\n${table}`);
     return;
   }
   if (options.stalls) {

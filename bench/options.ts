@@ -51,6 +51,8 @@ export interface Options {
   readonly once: boolean;
   /** Measures under stalls for `minutes`, or for an hour, instead of the usual comparison. */
   readonly stalls: boolean;
+  /** Measures the updates of one key instead of the usual comparison. */
+  readonly busyKey: boolean;
   /** Measures these parts at a deployment that sleeps, if not null. */
   readonly cold: readonly (typeof coldParts)[number][] | null;
   /** Uses the built-in generator even where wrk is installed. */
@@ -229,6 +231,10 @@ npm run bench -- --once [--seconds N] compares, in short turns under Miniflare, 
                                       Durable Object written by hand, and puts with and without an
                                       idempotency key
 
+npm run bench -- --busy-key [flags]   lets many clients update one key, in virtual time
+
+  --against DIRECTORY     measure another checkout too
+
 npm run bench -- --stalls [flags]     stalls the storage of one member and of three, in virtual time
 
   --minutes N             of each run (default: 60)
@@ -331,6 +337,7 @@ const flags = {
   regions: { type: 'boolean', default: false },
   cold: { type: 'boolean', default: false },
   once: { type: 'boolean', default: false },
+  'busy-key': { type: 'boolean', default: false },
   stalls: { type: 'boolean', default: false },
   builtin: { type: 'boolean', default: false },
   scale: { type: 'boolean', default: false },
@@ -411,6 +418,7 @@ export function readOptions(argv: readonly string[]): Options | null {
     regions: values.regions ? partsOf(values.parts, regionParts) : null,
     regionWatchers: intIn((values.regions && values.watchers) || '20000', 4, 500_000, '--watchers'),
     once: values.once,
+    busyKey: values['busy-key'],
     stalls: values.stalls,
     cold: values.cold ? partsOf(values.parts, coldParts) : null,
     builtin: values.builtin,

@@ -50,6 +50,8 @@ export class SlowSite {
   gatewayMs = ROUND_TRIP_MS;
   /** The time until an object that has left memory gets its calls. */
   startMs = 0;
+  /** An object's time for a call. It takes them one after another. */
+  callMs = 0;
   /** The request of the calls that gateways make outside {@link request}. Null: one for each. */
   invocation: Invocation | null = null;
   /** The calls that have reached objects. */
@@ -211,6 +213,7 @@ export class SlowSite {
     const slow = this;
     let gate: OutputGate | null = null;
     let name = '';
+    let freeMs = 0;
     let started: Promise<void> | null = null;
     const { WebSocketPair: Pair } = globals as { WebSocketPair: typeof WebSocketPair };
     function GuardedPair() {
@@ -248,6 +251,8 @@ export class SlowSite {
           slow.requests++;
           slow.calls.push({ object: name, method, values });
           if (started) await started;
+          freeMs = Math.max(freeMs, Date.now()) + slow.callMs;
+          if (slow.callMs > 0) await slow.sleep(freeMs - Date.now());
           isInside = true;
           const work = own.apply(this, values);
           isInside = false;

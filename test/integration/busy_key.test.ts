@@ -1,0 +1,38 @@
+import { expect, it } from 'vitest';
+import { Code, Etcd } from '../../src/client/index.ts';
+import { boundGateway, boundSite, visitBusyKey } from '../support/testing/busy_key.ts';
+import { run } from '../support/testing/stalls.ts';
+
+it.each([1, 3])('an overloaded key goes on changing, and refuses the excess (%i)', (members) =>
+  run(boundSite(members), async (slow) => {
+    const load = { perSecond: 80, seconds: 3, tripsMs: [10, 60], callMs: 1, timeoutMs: 1_500 };
+    const { visits, served, unknown, getMsP90, rows } = await visitBusyKey(slow, Etcd, load);
+    const refused = visits.filter(({ error }) => error?.code === Code.aborted);
+    expect(refused.length).toBeGreaterThan(visits.length / 5);
+    expect(refused[0]?.error?.message).toContain('increment()');
+    expect(served.length).toBeGreaterThan(12 * load.seconds);
+    expect(unknown).toBeLessThan(visits.length / 100);
+    expect(getMsP90).toBeLessThan(150);
+    expect(rows / members).toBeLessThan(1.5 * served.length);
+  }),
+);
+
+it('a lost transaction needs the permission for its write, and writes no row', () =>
+  run(boundSite(1), async (slow) => {
+    const root = slow.site.client({ binding: await boundGateway(slow, Etcd) });
+    await root.auth.role('reader').create();
+    await root.auth.role('reader').grant('Read', { key: 'a' });
+    await root.auth.user('ann').create('her password');
+    await root.auth.user('ann').addRole('reader');
+    const reader = slow.site.client({ auth: { username: 'ann', password: 'her password' } });
+    const { revision } = await root.put('a', '1');
+    await root.put('a', '2');
+    const lose = (etcd: Etcd) =>
+      etcd.if('a', 'Mod', '==', revision).then(etcd.put('a').value('3')).commit();
+    expect(await reader.get('a').string()).toBe('2');
+    await expect(lose(reader)).rejects.toMatchObject({ code: Code.permissionDenied });
+    await slow.sleep(60_000);
+    const before = slow.rowsWritten;
+    expect(await lose(root)).toMatchObject({ succeeded: false });
+    expect(slow.rowsWritten).toBe(before);
+  }));
