@@ -104,10 +104,13 @@ describe('a member', () => {
   });
 
   test('outlives a hangup under nohup, as other commands do', async () => {
-    const member = workshop.program('nohup', start());
+    // With the sockets of this process for its output, a command would be under a runner.
+    const nohup = (words: readonly string[]) =>
+      workshop.program('bash', ['-c', 'exec nohup "$@" > >(cat) 2>&1', 'bash', ...words]);
+    const member = nohup(start());
     await member.waitFor(/is ready/, 40_000);
     const words = [process.execPath, program, 'watch', '--rev=1', `--endpoints=${url}`, 'key'];
-    const watch = workshop.program('nohup', words);
+    const watch = nohup(words);
     await put(url, 'key', 'before');
     await watch.waitFor(/before/, 30_000);
     for (const { pid } of [member, watch]) sendSignal(pid, 'SIGHUP');
@@ -141,4 +144,22 @@ describe('a member', () => {
       await eventually('the member has stopped', 20_000, hasStopped);
     },
   );
+});
+
+test.runIf(isLinux && isInstalled('script', '--version')).each([
+  ['node -e "$RUNNER"', true],
+  ['setsid -w node -e "$RUNNER"', false],
+  ['bash -c "$PIPES"', true],
+  ['nohup bash -c "$PIPES" | cat', false],
+  ['nohup node -e "$PROBE" | cat', false],
+])('in a terminal, a hangup ends the command of %s: %s', (line, ends) => {
+  const signals = new URL('../../src/node/common/signals.ts', import.meta.url);
+  const env = {
+    ...process.env,
+    PROBE: `import('${signals}').then((it) => console.log('ends: ' + it.endsAtHangup))`,
+    RUNNER: `child_process.spawn('node', ['-e', process.env.PROBE]).stdout.pipe(process.stdout)`,
+    PIPES: 'node -e "$PROBE" < /dev/null 2> >(cat) | cat',
+  };
+  const { stdout } = spawnSync('script', ['-qc', line, '/dev/null'], { env, encoding: 'utf8' });
+  expect(stdout).toContain(`ends: ${ends}`);
 });

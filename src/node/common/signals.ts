@@ -1,4 +1,4 @@
-import { closeSync, openSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 
 /** The streams that nohup takes from the terminal. That of macOS leaves the input. */
@@ -6,10 +6,40 @@ const streams = process.platform === 'darwin' ? [1, 2] : [0, 1, 2];
 
 /**
  * Whether a hangup ends the program. nohup asks a program to ignore it, but Node resets all ignored
- * signals before any script runs. So a program counts as under nohup if it starts without a
- * terminal. On Windows the signal only means that the console closes.
+ * signals before any script runs. So a program counts as under nohup if neither it nor its runner
+ * starts on a terminal. On Windows the signal only means that the console closes.
  */
-export const endsAtHangup = process.platform === 'win32' || streams.some((each) => isatty(each));
+export const endsAtHangup =
+  process.platform === 'win32' ||
+  streams.some((each) => isatty(each)) ||
+  (hasRunner() && isInTerminal() && !parentIgnoresHangup());
+
+/**
+ * Whether a program such as concurrently reads the output. One in Node gives its children sockets,
+ * and others a pipe for each output. nohup leaves a file, or one pipe for both.
+ */
+function hasRunner(): boolean {
+  const [out, err] = [fstatSync(1), fstatSync(2)];
+  return out.isSocket() || (out.isFIFO() && err.isFIFO() && out.ino !== err.ino);
+}
+
+/** Whether the runner itself is under nohup. Only Linux tells, in the lowest bit of a mask. */
+function parentIgnoresHangup(): boolean {
+  try {
+    return /^SigIgn:.*[13579bdf]$/m.test(readFileSync(`/proc/${process.ppid}/status`, 'utf8'));
+  } catch {
+    return false;
+  }
+}
+
+function isInTerminal(): boolean {
+  try {
+    closeSync(openSync('/dev/tty', 'r'));
+    return true;
+  } catch {
+    return false;
+  }
+}
 
 /** The signals that ask the program to end. */
 export const END_SIGNALS: readonly NodeJS.Signals[] = endsAtHangup
@@ -21,11 +51,5 @@ export const END_SIGNALS: readonly NodeJS.Signals[] = endsAtHangup
  * service manager, gets one only on purpose, such as for a job that reloads its settings.
  */
 export function passesHangup(): boolean {
-  if (endsAtHangup) return true;
-  try {
-    closeSync(openSync('/dev/tty', 'r'));
-    return false;
-  } catch {
-    return true;
-  }
+  return endsAtHangup || !isInTerminal();
 }
