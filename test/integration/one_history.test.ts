@@ -111,6 +111,37 @@ describe('a founder that has lost its database', () => {
   });
 });
 
+it.each([
+  { members: 1, moves: [], isCold: true },
+  { members: 1, moves: ['oc'], isCold: true },
+  { members: 1, moves: ['oc', 'weur'], isCold: false },
+  { members: 3, moves: [], isCold: false },
+  { members: 3, moves: ['oc'], isCold: true },
+])('a restore brings back a tenant that has lost databases: %j', async (how) => {
+  await using account = await Account.open(releases, 'checkout', ['m1']);
+  account.deploy('checkout', undefined, { EDGETCD_CLUSTER_TEMPLATE: `{"members":${how.members}}` });
+  const type = async (line: string) => {
+    const { code, text } = await account.type(`${line} --cluster acme`);
+    expect(code, text).toBe(0);
+  };
+  const members = async () => [...(await account.members('acme')).keys()].sort();
+  await coldVisit(account, 'acme');
+  for (const location of how.moves) await type(`move ${location}`);
+  await account.world.clock.advance(30_000);
+  const [count, before] = [await account.visit('acme'), await members()];
+  await type('snapshot saved.db');
+  for (const name of before.slice(-2)) account.loseDatabase(`clusters/acme/${name}`);
+  if (how.isCold) account.deploy();
+  if (before.join() !== 'm1') {
+    // The question for their status must not make the empty members found a cluster.
+    await type('restore --snapshot saved.db --dry-run');
+    await account.world.clock.advance(30_000);
+    expect(await account.visit('acme')).toBeTypeOf('string');
+  }
+  await type('restore --snapshot saved.db');
+  expect([await coldVisit(account, 'acme'), await members()]).toEqual([Number(count) + 1, before]);
+});
+
 describe('a new member', () => {
   it('joins while the founder is down', async () => {
     await using account = await grown('checkout');

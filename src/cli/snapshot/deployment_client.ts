@@ -99,7 +99,13 @@ export class DeploymentClient {
       }
     }
     for (;;) {
-      const [newest] = found.toSorted((a, b) => b.membersIndex - a.membersIndex);
+      // Without data, a member lists the founders and a removed one its successors, who may be out.
+      const removed = found.filter(({ isOut }) => isOut).map(({ name }) => name);
+      const isStale = ({ members }: RestoreStatus) =>
+        members.length === 0 || members.some(({ name }) => removed.includes(name));
+      const [newest] = found.toSorted(
+        (a, b) => b.membersIndex - a.membersIndex || +isStale(a) - +isStale(b),
+      );
       const members: readonly RestoredMember[] = newest?.members ?? [];
       if (members.length === 0) throw new StartError(found[0]?.problem ?? 'there are no members');
       const statusOf = ({ name }: RestoredMember) => found.find((each) => each.name === name);

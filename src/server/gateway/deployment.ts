@@ -18,6 +18,8 @@ export interface Deployment {
   readonly laterTokens?: LaterTokens;
   /** The path in front of those of the root, if the URL of the request names the cluster. */
   readonly path?: string;
+  /** For a member of a named cluster that may have lost its database: see named_clusters.ts. */
+  readonly reinstate?: (member: string) => Promise<boolean>;
 }
 
 /** The deployment for one request with these rights. The role root also opens its metrics. */

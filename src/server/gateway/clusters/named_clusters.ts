@@ -54,7 +54,26 @@ export class NamedClusters {
   async siteOf(name: string): Promise<Deployment> {
     const known = this.#find(name);
     if (!known.isLocated) await this.#locate(name, known);
-    return { settings: known.settings, cluster: known.cluster, cache: this.#site.cache };
+    const { settings, cluster } = known;
+    const reinstate = (member: string) => this.#reinstate(name, cluster, member);
+    return { settings, cluster, cache: this.#site.cache, reinstate };
+  }
+
+  /**
+   * A member loses the definition of its cluster with its database, and can take no restore without
+   * it. So it gets the first member's again, if the directory lists it.
+   * @returns whether it has lacked the definition @throws EtcdError
+   */
+  async #reinstate(name: string, cluster: Cluster, member: string): Promise<boolean> {
+    const { outcome } = await ask(cluster.object(member), { kind: 'describe' });
+    const record = outcome === 'absent' ? await this.find(name) : null;
+    if (!record?.members.some((each) => each.name === member)) return false;
+    const plan = { ...this.#plan, jurisdiction: record.jurisdiction };
+    const first = await ask(cluster.first(), { kind: 'use', plan });
+    if (!('definition' in first)) throw failed(name, first);
+    const reply = await ask(cluster.object(member), { kind: 'join', definition: first.definition });
+    if (!('definition' in reply)) throw failed(name, reply);
+    return true;
   }
 
   /** The next request finds out again where the cluster is. */

@@ -112,7 +112,12 @@ async function take(site: Deployment, name: string, step: RestoreStep): Promise<
   try {
     const member: MemberRpc = site.cluster.object(name);
     const status = member.restoreInPlace(step);
-    const reply = await (step.kind === 'status' ? within(limits.restoreStatusMs, status) : status);
+    if (step.kind !== 'status') return await status;
+    const again = async (error: unknown) => {
+      if (!(await site.reinstate?.(name))) throw error;
+      return member.restoreInPlace(step);
+    };
+    const reply = await within(limits.restoreStatusMs, status.catch(again));
     if (reply === 'late') throw new Error('it does not respond');
     return reply;
   } catch (error) {
