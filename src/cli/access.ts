@@ -6,13 +6,13 @@ import { isOwnerUrl } from '../shared/api/owner_route.ts';
 import { DEFAULT_CLUSTER } from '../shared/api/printed_command.ts';
 import type { CommandLine, Environment } from '../shared/lib/command.ts';
 import { shellWord } from '../shared/lib/shell_word.ts';
-import { findDevServers, type RunningDev } from './dev_server.ts';
+import { findDevServers } from './dev_server.ts';
 import { badArguments, Exit, Failure } from './failure.ts';
 import { ALL_MEMBERS, variableFor } from './global_flags.ts';
-import { type Choice, chooseTarget, type Doubt, type Facts } from './logins/choose_target.ts';
-import type { Login, Logins, Profile } from './logins/login.ts';
+import { type Choice, chooseTarget, type Facts } from './logins/choose_target.ts';
+import { isSameTarget, type Login, type Logins, type Profile } from './logins/login.ts';
 import { loginsIn, readProfiles, type Scopes } from './logins/profiles.ts';
-import { projectsAround, repositoryOf } from './logins/project.ts';
+import { placeAt, projectAt } from './logins/project.ts';
 import type { Parsed } from './parsed.ts';
 
 /** How to reach a cluster. It has a name if a saved profile is a part of it. */
@@ -20,8 +20,6 @@ export type Access = Profile & {
   readonly name?: string | undefined;
   /** The cluster is that of the `edgetcd dev` in this folder, and replaces this current profile. */
   readonly dev?: { readonly folder: string; readonly hidden: string | undefined };
-  /** Another deployment may be meant, so the command may only read. */
-  readonly doubt?: Doubt | undefined;
   /** A flag or a variable names the deployment or the cluster. */
   readonly isNamed?: boolean;
   /** The name in `--user`. A user from a variable or a profile comes with its password. */
@@ -72,7 +70,7 @@ export function resolveAccess(
   const { cluster: flagged, user: _, password: _password, token: _token, ...tls } = accessOf(line);
   const cluster = flagged === ALL_MEMBERS ? environment[variableFor('cluster')] : flagged;
   if (!cluster) refuseEmpty(environment, 'cluster');
-  const deployment = deploymentOf(parsed, environment, isOperator);
+  const deployment = deploymentOf(parsed, environment, isOperator, cluster);
   const chosen = cluster ?? deployment.cluster;
   return {
     ...deployment,
@@ -98,18 +96,22 @@ export function factsOf(environment: Environment, directory = '.', scopes?: Scop
   const real = (path: string) => (existsSync(path) ? realpathSync(path) : resolve(path));
   const folder = real(directory);
   const isHome = folder === real(environment['HOME'] ?? homedir());
-  const projects = projectsAround(folder);
-  const folders = projects.length > 0 ? projects.map((it) => it.folder) : [folder];
   let logins: Logins | undefined;
   return {
-    place: { folder, repository: repositoryOf(folder), isHome, projects },
+    place: placeAt(folder, isHome),
     logins: () => (logins ??= loginsIn(scopes ?? readProfiles(environment))),
-    devs: findDevServers(folders, environment),
+    devs: (folders) => findDevServers(folders, environment),
+    projectIn: projectAt,
   };
 }
 
 /** @throws Failure */
-function deploymentOf(parsed: Parsed, environment: Environment, isOperator: boolean): Access {
+function deploymentOf(
+  parsed: Parsed,
+  environment: Environment,
+  isOperator: boolean,
+  cluster: string | undefined,
+): Access {
   const { line, typed } = parsed;
   const local = line.optional('local', textValue);
   const rival = ['remote', 'endpoints', 'profile'].find((flag) => typed.has(flag));
@@ -117,6 +119,7 @@ function deploymentOf(parsed: Parsed, environment: Environment, isOperator: bool
   const flags = {
     endpoints: line.has('endpoints') ? endpointsOf(line) : [],
     profile: line.optional('profile', textValue),
+    cluster,
     isLocal: local !== null,
     isRemote: local === null && line.isOn('remote'),
   };
@@ -166,35 +169,49 @@ function remoteOf(
   const secret = takesSecret ? environment['EDGETCD_OPERATOR_TOKEN'] : undefined;
   const { user, password, password_command, token } = givenLogin(parsed, secret) ?? profile ?? {};
   const login = { user, password, password_command, token };
-  return { ...profile, name, endpoints, ...login, doubt: choice?.doubt };
+  return { ...profile, name, endpoints, ...login };
 }
 
 /** The saved login of this name, for a command that changes the logins. @throws Failure */
 export function savedLogin({ line, typed }: Parsed, facts: Facts, name: string): Login {
   const endpoints = typed.has('endpoints') ? endpointsOf(line) : [];
-  const choice = chooseTarget({ profile: name, endpoints }, facts);
-  if (choice.kind === 'login' && !choice.doubt) return choice.login;
-  throw refusalOf(choice, name, facts);
+  const cluster = typed.has('cluster') ? line.value('cluster', textValue) : undefined;
+  const choice = chooseTarget({ profile: name, endpoints, cluster }, facts);
+  if (choice.kind !== 'login') throw refusalOf(choice, name, facts);
+  // A project may only have selected a common profile.
+  const { login } = choice;
+  return facts.logins().saved.find(({ profile }) => profile === login.profile) ?? login;
 }
 
-/** The error for a choice that is no certain login. @param name of the wanted profile */
-function refusalOf(choice: Choice, name: string | null, { logins }: Facts): Failure {
-  if ('doubt' in choice && choice.doubt) {
-    return listOfChoices(choice.doubt, choice.kind === 'refusal' ? choice.dev : undefined);
+/** The error for a choice that is no login. @param name of the wanted profile */
+function refusalOf(choice: Choice, name: string | null, { place, logins }: Facts): Failure {
+  const { saved } = logins();
+  if (choice.kind !== 'refusal') {
+    const known = new Set(saved.map((login) => login.name));
+    const names = [...known].join(', ') || 'none yet: see edgetcd login --help';
+    return badArguments(`there is no profile ${name}; the profiles are ${names}`);
   }
-  const known = new Set(logins().saved.map((login) => login.name));
-  const names = [...known].join(', ') || 'none yet: see edgetcd login --help';
-  return badArguments(`there is no profile ${name}; the profiles are ${names}`);
+  const { choices, dev } = choice;
+  const [way, list] = ['add the flags of your target', listOfLogins(choices, saved)];
+  if (dev) {
+    const local = `\n  edgetcd dev: --local=${shellWord(dev.folder)}`;
+    return badArguments(`edgetcd dev runs in ${dev.folder}: ${way}${local}${list}`);
+  }
+  const problem = choices.every((a) => choices.every((b) => isSameTarget(a.profile, b.profile)))
+    ? "the login may be another project's"
+    : 'several logins may be meant in this folder';
+  const lasting = place.projects.length > 0 ? 'log in here' : 'log out of the others';
+  return badArguments(`${problem}: ${way}, or ${lasting}${list}`);
 }
 
-export function listOfChoices({ problem, choices }: Doubt, dev?: RunningDev): Failure {
-  const hasTenant = choices.some(({ profile }) => profile.cluster !== undefined);
-  const lines = choices.map(({ name, project, profile: { endpoints, cluster } }) => {
+/** A line for each login, with the flags that select it among all saved ones. */
+export function listOfLogins(logins: readonly Login[], saved: readonly Login[]): string {
+  const hasTenant = saved.some(({ profile }) => profile.cluster !== undefined);
+  const lines = logins.map(({ name, project, profile: { endpoints, cluster } }) => {
     const flags = `--profile ${shellWord(name)} --endpoints ${shellWord(endpoints.join())}`;
-    const more = hasTenant ? ` --cluster ${shellWord(cluster ?? DEFAULT_CLUSTER)}` : '';
+    // `endpoint` and `defrag` take the name of a cluster only after an equals sign.
+    const more = hasTenant ? ` --cluster=${shellWord(cluster ?? DEFAULT_CLUSTER)}` : '';
     return `\n  ${project?.folder ?? 'outside of projects'}: ${flags}${more}`;
   });
-  if (dev) lines.unshift(`\n  edgetcd dev: --local=${shellWord(dev.folder)}`);
-  const way = dev ? 'add the flags of your target' : 'log in here, or add the flags of your target';
-  return badArguments(`${problem}: ${way}${lines.join('')}`);
+  return [...new Set(lines)].join('');
 }

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { type AuthOptions, Code, Etcd, EtcdError, type EtcdOptions } from '../client/index.ts';
+import { type AuthOptions, Etcd, type EtcdOptions } from '../client/index.ts';
 import { Tokens } from '../client/transport/tokens.ts';
 import { endpointOf } from '../node/common/endpoint_flags.ts';
 import type { TlsContext } from '../node/tls/tls_context.ts';
@@ -8,7 +8,7 @@ import { clusterUrl } from '../shared/api/clusters/url.ts';
 import { isOwnerUrl } from '../shared/api/owner_route.ts';
 import type { PrintedTarget } from '../shared/api/printed_command.ts';
 import { CommandError } from '../shared/lib/command.ts';
-import { type Access, listOfChoices } from './access.ts';
+import type { Access } from './access.ts';
 import { badArguments, Exit, Failure } from './failure.ts';
 import { type Fetch, fetchWith, socketUrl, tlsOf } from './http_fetch.ts';
 import { beforeWrites, readOnlyError } from './read_only.ts';
@@ -30,8 +30,6 @@ export class Target {
   readonly fetch: Fetch;
   /** Whether the command has sent a request that may change something. */
   hasWritten = false;
-  /** Why a write was not sent. The client has only passed on an error of its own type. */
-  refusal: Failure | null = null;
   readonly replies = new Replies();
   readonly #streams: User;
   readonly #timeoutMs: number;
@@ -42,7 +40,7 @@ export class Target {
 
   /** @param question asks for a password that is missing @throws CommandError */
   constructor(access: Access, streams: User, question = 'Password: ') {
-    const { name, cluster, read_only: isReadonly, doubt } = access;
+    const { name, cluster, read_only: isReadonly } = access;
     const problem = cluster === undefined ? null : nameProblem(cluster);
     if (problem !== null) throw new CommandError(problem);
     this.access = access;
@@ -51,10 +49,6 @@ export class Target {
     this.#question = question;
     this.tls = tlsOf(access);
     this.fetch = beforeWrites(this.replies.observe(fetchWith(access, this.tls)), () => {
-      if (doubt) {
-        this.refusal = listOfChoices(doubt);
-        throw new EtcdError(Code.permissionDenied, doubt.problem);
-      }
       if (isReadonly) throw readOnlyError(name ?? '');
       this.hasWritten = true;
       this.announce();
@@ -64,10 +58,8 @@ export class Target {
   /**
    * Names the target on standard error, once. That comes before each question and each write.
    * @param cluster for a command whose argument names it
-   * @throws Failure if another deployment may be meant
    */
   announce(cluster = this.access.cluster): void {
-    this.checkCertain();
     const { name, dev } = this.access;
     const { err, isOfEtcdctl } = this.#streams;
     const isPlain = !name && !dev && !cluster && !this.deploymentUrls.some(isOwnerUrl);
@@ -107,14 +99,8 @@ export class Target {
     return cluster === undefined ? urls : urls.map((url) => clusterUrl(url, cluster));
   }
 
-  /** For a command that may change data. @throws Failure if another deployment may be meant */
-  checkCertain(): void {
-    if (this.access.doubt) throw listOfChoices(this.access.doubt);
-  }
-
   /** For a command that must not begin with a read-only profile. @throws Failure */
   checkWritable(): void {
-    this.checkCertain();
     const { name = '', read_only: isReadonly } = this.access;
     if (isReadonly) throw new Failure(readOnlyError(name).message, Exit.denied);
   }

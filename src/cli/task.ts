@@ -61,10 +61,9 @@ export class Task implements Parsed, Streams {
   targetOf(access: Access): Target {
     const target = new Target(access, this);
     if (this.targets.push(target) > 1) return target;
-    const { dev, doubt } = access;
+    const { dev } = access;
     if (dev?.hidden)
       this.err.line(`edgetcd dev runs here: --remote selects the profile ${dev.hidden}`);
-    if (doubt) this.err.line(`${doubt.problem}, so only reads go to ${target.printed.title}`);
     return target;
   }
 

@@ -73,31 +73,22 @@ export const ACCEPTED: readonly Accepted[] = [
   },
   {
     part: 'scripts',
-    against: ['32497df', '063c0e8'],
+    against: ['32497df', '063c0e8', '9fdbef1'],
     figures: ['exit code', 'standard output'],
-    when: ({ verb, isInDoubt, hasRival, reached }) =>
-      hasRival && (verb === 'profiles' ? reached === '' : isInDoubt),
+    when: ({ verb, way, isInDoubt, hasRival, isBesideDev, reached }) =>
+      verb === 'profiles'
+        ? hasRival && reached === ''
+        : isInDoubt && (hasRival || (way === 'bare' && isBesideDev)),
     reason:
-      'Logins of two clusters may be meant in this folder, and each release has taken another. ' +
-      'A change lists the choices, a read names the one that it takes, and none is current.',
+      'Two clusters may be meant in this folder: those of two logins, or that of a borrowed login ' +
+      "and its project's edgetcd dev. Every command lists the choices instead of guessing.",
   },
   {
     part: 'scripts',
-    against: ['32497df', '063c0e8'],
-    figures: ['exit code'],
-    when: ({ way, isInDoubt, isBesideDev }) => way === 'bare' && isInDoubt && isBesideDev,
-    reason:
-      'While edgetcd dev runs, a clone or a Worker without members does not fall through to the ' +
-      "project's login.",
-  },
-  {
-    part: 'scripts',
-    against: ['063c0e8'],
+    against: ['063c0e8', '9fdbef1'],
     figures: ['changed cluster'],
-    when: ({ way, usesSecondLogin }) => (way === 'flag' || way === 'variable') && usesSecondLogin,
-    reason:
-      'A logout deletes one profile, and a second one of that name and cluster stays in use. In a ' +
-      "renamed folder 0.5.0 deletes the common one, and this release deletes the project's.",
+    when: ({ usesSecondLogin }) => usesSecondLogin,
+    reason: 'A logout deletes one login, and says that a second one of that cluster stays in use.',
   },
   {
     part: 'scripts',

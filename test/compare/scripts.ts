@@ -108,20 +108,20 @@ function factsOf(difference: Difference, steps: readonly Step[]) {
     rivals.some(({ folder }) => here.work === 'blog' && folderOf(folder).work === 'blog') &&
     steps.slice(steps.indexOf(login)).some((it) => it.kind === 'move' && it.folder === step.folder);
   const isOwn = there?.project !== undefined && there.project === here.project && !isAmongClones;
-  const named = logins.filter((it) => deploymentOf(it) === deploymentOf(step));
+  const named = logins.filter((it) => isDeepStrictEqual(is.changed, [deploymentOf(it)]));
   return {
     verb: isCommand ? step.verb : step.kind,
     way: isCommand ? step.way : 'flag',
     /** It has changed nothing, and has said that the target is in doubt. */
-    isInDoubt: is.changed.length === 0 && /--profile \S+ --endpoints|only reads go/.test(is.errors),
+    isInDoubt: is.changed.length === 0 && /--profile \S+ --endpoints/.test(is.errors),
     /** A login in the command's own project, by the later release, leaves no doubt. */
     hasRival: rivals.some(competes) && !(isOwn && !login?.isByEarlier),
     isBesideDev:
       is.dev !== undefined &&
-      (folderOf(is.dev as never).work === here.work || is.dev === there?.project),
-    /** It has changed the cluster that it names, which had logins in several folders. */
+      [here.work, there?.project && there.work].includes(folderOf(is.dev as never).work),
+    /** It has changed a cluster that had logins in several folders, and a logout. */
     usesSecondLogin:
-      isDeepStrictEqual(is.changed, [deploymentOf(step)]) &&
+      steps.some((it) => it.kind === 'logout' && is.changed.includes(deploymentOf(it))) &&
       new Set(named.map(({ folder }) => folderOf(folder).project)).size > 1,
     isByEarlier: !isCommand && step.isByEarlier,
     /** The earlier release has saved or selected the meant login, and has not seen an older one. */

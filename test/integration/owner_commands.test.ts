@@ -48,29 +48,46 @@ describe('a login', () => {
     );
   });
 
-  it('that competes with an earlier one lets commands only read, and lists both', async () => {
+  it('that competes with an earlier one makes reads and writes refuse, and lists both', async () => {
     await using world = new World(product);
     const [shop, staging] = [await shopIn(world), await world.worker('staging')];
     await put(staging, 'test');
     await world.logIn(staging, 'staging', { folder: world.project('apps/store') });
-    await world.type('snapshot a.db');
+    await world.type('snapshot a.db --profile prod');
     const lines = ['del key', 'del --prefix k --yes', 'lease grant 9', 'lock a', 'user add a:b'];
     lines.push('cluster create a', 'restore --in-place --snapshot a.db', 'undo 2', 'console');
+    lines.push('get key', 'snapshot a.db', 'export --prefix k', 'watch key', 'backups', 'doctor');
     let choices: string[] = [];
     for (const line of [...lines, `make-mirror ${shop.url}`, 'doctor --thorough']) {
       const { code, errors } = await world.type(line);
       choices = errors.match(/--profile \w+ --endpoints \S+/g) ?? [];
       expect([code > 0, choices.length], line).toEqual([true, 2]);
     }
-    expect(await world.type('get key')).toMatchObject({ code: 0, output: 'key\ntest\n' });
     expect([await get(shop), await get(staging)]).toEqual(['paid', 'test']);
     for (const flags of choices) await world.type(`put key ${flags.split(' ')[1]} ${flags}`);
     expect([await get(shop), await get(staging)]).toEqual(['prod', 'staging']);
+    for (const flags of choices) {
+      expect((await world.type(`get key ${flags}`)).output).toBe(`key\n${flags.split(' ')[1]}\n`);
+    }
+  });
+
+  it('of one of two tenants at a URL needs --cluster, and logout lists the other', async () => {
+    await using world = new World(product);
+    const shop = await world.worker('shop');
+    for (const name of ['acme', 'globex']) {
+      await put(shop, name, name);
+      await world.logIn(shop, `prod --cluster ${name}`, { folder: world.project(name) });
+    }
+    const { errors } = await world.type(`del key --profile prod --endpoints ${shop.url}/edgetcd`);
+    const [acme, globex] = errors.match(/--profile .*/g) ?? [];
+    expect((await world.type(`get key ${globex}`)).output).toBe('key\nglobex\n');
+    const left = (await world.type(`logout prod ${globex}`)).errors.match(/--profile .*/g);
+    expect([left, (await world.type('get key')).output]).toEqual([[acme], 'key\nacme\n']);
   });
 
   it('follows its project to a clone, a worktree and another name, but not to a namesake', async () => {
     await using world = new World(product);
-    const [shop, blog] = [await shopIn(world), await world.worker('blog')];
+    const blog = await world.worker('blog');
     const [folder = '', namesake = ''] = ['blog', 'other/blog'].map((path) => world.project(path));
     for (const each of [folder, namesake]) world.commit(each);
     await world.logIn(blog, 'prod', { folder });
@@ -78,19 +95,25 @@ describe('a login', () => {
     world.git(folder, 'worktree add ../tree');
     cpSync(join(folder, 'wrangler.toml'), join(world.home, 'export/wrangler.toml'));
     renameSync(folder, `${folder}-2027`);
-    for (const name of ['clone', 'tree', 'export', 'blog-2027']) {
+    world.git(`${folder}-2027`, 'worktree repair');
+    for (const name of ['clone', 'tree', 'blog-2027']) {
       await world.type(`put key ${name}`, { folder: join(world.home, name) });
       expect(await get(blog)).toBe(name);
     }
-    expect(await world.type('del key', { folder: namesake })).toMatchObject({ code: 128 });
-    expect([await get(shop), await get(blog)]).toEqual(['paid', 'blog-2027']);
+    for (const folder of [namesake, join(world.home, 'export')]) {
+      expect(await world.type('del key --profile prod', { folder })).toMatchObject({ code: 128 });
+      await world.type('del key', { folder });
+    }
+    expect(await get(blog)).toBe('blog-2027');
   });
 
-  it('counts in a Worker without members', async () => {
+  it('counts in a Worker beside it that binds it, and in no other', async () => {
     await using world = new World(product);
     const store = await world.worker('store');
     await world.logIn(store, 'prod', { folder: world.project('apps/store') });
-    const web = { folder: world.project('apps/web', { hasMembers: false }) };
+    const web = { folder: world.project('apps/web', { hasMembers: false, binds: 'store' }) };
+    const folder = world.project('apps/blog', { hasMembers: false, binds: 'other' });
+    expect(await world.type('del key', { folder })).toMatchObject({ code: 128 });
     for (const line of ['put key 1', 'put key 2 --profile prod']) {
       expect(await world.type(line, web)).toMatchObject({ code: 0 });
     }

@@ -120,7 +120,8 @@ export interface Meaning {
 
 /**
  * The owner means the last login for the same work, wherever it was typed. A clone with a login of
- * its own is work of its own. @param logins with switches and logouts, if they have succeeded
+ * its own is work of its own. No Worker means the login of another work's project.
+ * @param logins with switches and logouts, if they have succeeded
  * @param dev the project in which it runs
  */
 export function meaningOf(
@@ -145,7 +146,8 @@ export function meaningOf(
   const usable = saved.filter((each) => !isEnded(each));
   const ofWork = usable.filter(({ folder }) => FOLDERS[folder].work === work);
   const inClone = ofWork.filter(({ folder }) => work === 'blog' && folder === step.folder);
-  const login = inClone.at(-1) ?? ofWork.at(-1) ?? (hasMembers ? undefined : usable.at(-1));
+  const common = usable.findLast(({ folder }) => !hasMembers && !folderOf(folder).project);
+  const login = inClone.at(-1) ?? ofWork.at(-1) ?? common ?? (project ? undefined : usable.at(-1));
   const deployment = login ? deploymentOf(login) : null;
   // A logout leaves the same login of another folder.
   const rivals = saved.filter((each) => deploymentOf(each) !== deployment);

@@ -201,11 +201,12 @@ export class World {
   }
 
   /** @returns the folder of a new project, whose Worker has the last name of the path */
-  project(path: string, { hasMembers = true } = {}): string {
+  project(path: string, { hasMembers = true, binds = '' } = {}): string {
     const folder = join(this.home, path);
     mkdirSync(join(folder, 'src'), { recursive: true });
     const members = '[[durable_objects.bindings]]\nname = "MEMBER"\nclass_name = "EtcdMember"\n';
-    const text = `name = "${basename(path)}"\n${hasMembers ? members : ''}`;
+    const service = binds && `[[services]]\nbinding = "ETCD"\nservice = "${binds}"\n`;
+    const text = `name = "${basename(path)}"\n${hasMembers ? members : ''}${service}`;
     writeFileSync(join(folder, 'wrangler.toml'), text);
     return folder;
   }

@@ -34,7 +34,6 @@ async function runConsole(task: Task): Promise<void> {
     throw badArguments(`--port must be a number up to 65535, not "${given}"`);
   }
   const { target } = task;
-  target.checkCertain();
   const user = (await target.auth())?.username ?? null;
   const logIn = renewed(() => target.token());
   // A wrong password, secret or endpoint is reported here, and not to the page.

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { endpointOf } from '../../node/common/endpoint_flags.ts';
 import { isOwnerUrl } from '../../shared/api/owner_route.ts';
 import { DEFAULT_CLUSTER } from '../../shared/api/printed_command.ts';
-import { accessOf, factsOf, givenLogin, savedLogin } from '../access.ts';
+import { accessOf, factsOf, givenLogin, listOfLogins, savedLogin } from '../access.ts';
 import type { Commands } from '../command.ts';
 import { checkOwner, findOwnerRoute } from '../endpoint_advice.ts';
 import { asFailure, badArguments, Exit, Failure } from '../failure.ts';
@@ -47,7 +47,7 @@ export const commands: Commands = {
     run: login,
   },
   logout: {
-    about: 'Deletes a profile.',
+    about: 'Deletes one profile, and lists those that remain.',
     usage: '<profile> [flags]',
     examples: ['logout prod'],
     run: logout,
@@ -65,15 +65,18 @@ async function logout(task: Task): Promise<void> {
   const [name, ...more] = args;
   if (name === undefined || more.length > 0) throw badArguments('logout needs one profile');
   const scopes = readProfiles(environment);
-  const login = savedLogin(task, factsOf(environment, '.', scopes), name);
+  const facts = factsOf(environment, '.', scopes);
+  const login = savedLogin(task, facts, name);
   writeProfiles(environment, withoutLogin(scopes, login));
-  err.line(`the profile ${name} is deleted`);
+  err.line(`the profile ${name} is deleted${login.project ? ` in ${login.project.folder}` : ''}`);
+  const others = facts.logins().saved.filter((each) => each !== login);
+  if (others.length > 0) err.line(`these logins remain:${listOfLogins(others, others)}`);
 }
 
 async function listProfiles({ environment, out }: Task): Promise<void> {
   const facts = factsOf(environment);
   const choice = chooseTarget({ isRemote: true }, facts);
-  const current = choice.kind === 'login' && !choice.doubt ? choice.login.profile : null;
+  const current = choice.kind === 'login' ? choice.login.profile : null;
   const isHere = ({ project }: Login) => project?.folder === facts.place.projects[0]?.folder;
   const saved = facts.logins().saved.toSorted((a, b) => +isHere(b) - +isHere(a));
   for (const { name, project, profile } of saved) {

@@ -64,7 +64,6 @@ async function makeMirror(task: Task): Promise<void> {
   const revision = wholeNumber(task, 'rev');
   const txnOpsMax = task.line.has('max-txn-ops') ? wholeNumber(task, 'max-txn-ops') : Infinity;
   if (txnOpsMax < 1) throw badArguments('--max-txn-ops must be at least 1');
-  task.target.checkCertain();
   const source = await task.etcd();
   using target = await targetOf(task, destination);
   await checkApart(source, target, prefix, targetPrefix);

@@ -33,8 +33,6 @@ export interface Login {
   readonly repository?: string | null | undefined;
   /** That folder, unless it is the user's home. */
   readonly typedIn?: string | undefined;
-  /** While its folder was gone, the project or a clone has logged in at another cluster. */
-  readonly isReplaced?: boolean;
 }
 
 export interface Logins {

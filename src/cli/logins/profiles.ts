@@ -1,15 +1,14 @@
 import { chmodSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { must } from '../../shared/lib/assert.ts';
 import type { Environment } from '../../shared/lib/command.ts';
 import { Failure } from '../failure.ts';
-import { isOf, type Place } from './choose_target.ts';
 import { isSameTarget, type Login, type Logins, type Profile } from './login.ts';
-import { type Project, projectAt } from './project.ts';
+import { areUnrelated, isSameFolder, type Place, type Project, projectAt } from './project.ts';
+import { isOwn } from './ties.ts';
 
 /** When and where a name was last saved or selected. */
-type Stamp = Pick<Login, 'order' | 'repository' | 'typedIn' | 'isReplaced'>;
+type Stamp = Pick<Login, 'order' | 'repository' | 'typedIn'>;
 
 /** The logins in one project's folder, or those outside of all projects. */
 export interface Scope {
@@ -151,7 +150,9 @@ function whereOf(
 ): Pick<Login, 'project' | 'isGone'> {
   if (folder === null) return { project: null, isGone: false };
   const now = projectIn(folder);
-  if (now && (!recorded || recorded.worker === now.worker)) return { project: now, isGone: false };
+  const isStill = (was: Project, is: Project) =>
+    was.worker === is.worker && (isSameFolder(was, is) || !areUnrelated(was, is));
+  if (now && (!recorded || isStill(recorded, now))) return { project: now, isGone: false };
   return { project: recorded ?? { folder, repository: null, hasMembers: true }, isGone: true };
 }
 
@@ -165,21 +166,17 @@ export function withLogin(
 ): Scopes {
   const scopes = new Map(before);
   const folder = project?.folder ?? null;
-  // A project that has moved takes its logins along, so that none at the old path stays current.
-  // A clone leaves them to the folder that has moved, of which 0.5.0 has recorded no inode.
   const { saved, current } = loginsIn(before, projectIn);
-  const isEarlier = (login: Login) =>
-    project && login.isGone && isOf(project, login) && !projectIn(login.project?.folder ?? '');
-  const replaced = current.filter((it) => isEarlier(it) && !isSameTarget(it.profile, profile));
-  const hasMoved = ({ project: old }: Login) =>
-    old?.inode === undefined
-      ? !replaced.some((it) => it.project?.folder === old?.folder)
-      : old.inode === project?.inode;
-  const moved = saved
-    .toSorted((a, b) => a.order - b.order)
-    .filter((login) => isEarlier(login) && hasMoved(login))
-    .flatMap((login) => login.project?.folder ?? []);
-  for (const login of replaced) if (!hasMoved(login)) markReplaced(scopes, login);
+  const gone = [...saved, ...current].filter(({ isGone }) => isGone);
+  // A project that has moved takes its logins along, so that none at the old path stays current.
+  const moved = gone.flatMap((it) => (project && isOwn(project, it) && it.project?.folder) || []);
+  // The project that had this path keeps its own, wherever it is now.
+  const former = gone.find((it) => it.project?.folder === folder)?.project;
+  if (former && !moved.includes(former.folder)) {
+    const aside = { ...former, folder: `${folder} (former ${nextOrder(before)})` };
+    scopes.set(aside.folder, { profiles: {}, ...scopes.get(folder), project: aside });
+    scopes.delete(folder);
+  }
   const parts = [...moved, folder].flatMap((each) => scopes.get(each) ?? []);
   for (const each of moved) scopes.delete(each);
   const profiles: Scope['profiles'] = Object.assign({}, ...parts.map((it) => it.profiles));
@@ -191,24 +188,10 @@ export function withLogin(
   return scopes.set(folder, { ...scope, profiles: { ...profiles, [name]: profile } });
 }
 
-function markReplaced(scopes: Map<string | null, Scope>, { project, name, order }: Login): void {
-  const folder = project?.folder ?? null;
-  const { stamps, ...scope } = must(scopes.get(folder), 'a login has a scope');
-  const stamp = { ...entryOf(stamps, name), order, isReplaced: true };
-  scopes.set(folder, { ...scope, stamps: { ...stamps, [name]: stamp } });
-}
-
-/** Deletes the login, also in the clones of its project. */
-export function withoutLogin(before: Scopes, login: Login, projectIn = projectAt): Scopes {
-  const { name, profile, project } = login;
-  const isCopy = (each: Login) =>
-    each.name === name && isSameTarget(each.profile, profile) && project && isOf(project, each);
-  const scopes = new Map(before);
-  for (const each of [login, ...loginsIn(before, projectIn).saved.filter(isCopy)]) {
-    const folder = each.project?.folder ?? null;
-    const { profiles: { [name]: _, ...profiles } = {}, ...scope } = before.get(folder) ?? {};
-    scopes.set(folder, { ...scope, profiles });
-  }
+export function withoutLogin(before: Scopes, { name, project }: Login): Scopes {
+  const own = project?.folder ?? null;
+  const { profiles: { [name]: _, ...profiles } = {}, ...rest } = before.get(own) ?? {};
+  const scopes = new Map(before).set(own, { ...rest, profiles });
   // Another scope may have selected it, and the name must not come to mean another profile there.
   for (const [folder, scope] of scopes) {
     const [was, is] = [before, scopes].map((each) => meaningsOf(each, folder, name));

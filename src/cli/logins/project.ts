@@ -22,12 +22,36 @@ export interface Project {
   readonly firstCommit?: string | undefined;
   /** Tells a folder that was moved from a clone. */
   readonly inode?: number | undefined;
+  /** A new folder may get the inode of a deleted one. Release 0.6.0 has not recorded this. */
+  readonly createdMs?: number | undefined;
+  /** The Workers that it binds. */
+  readonly services?: readonly string[] | undefined;
+}
+
+/** Where a command runs. */
+export interface Place extends Pick<Project, 'folder' | 'repository' | 'firstCommit'> {
+  /** The user's home contains most projects, so a login there says nothing about any of them. */
+  readonly isHome?: boolean;
+  /** Those that contain the folder, from the nearest one to the first with members. */
+  readonly projects: readonly Project[];
+}
+
+export function isSameFolder(was: Project, is: Project): boolean {
+  if (was.inode === undefined || was.inode !== is.inode) return false;
+  if (was.createdMs && is.createdMs) return was.createdMs === is.createdMs;
+  return (was.worker === is.worker || was.folder === is.folder) && !areUnrelated(was, is);
+}
+
+export function areUnrelated(one: Project, other: Project): boolean {
+  const facts = ['account', 'firstCommit'] as const;
+  return facts.some((fact) => one[fact] && other[fact] && one[fact] !== other[fact]);
 }
 
 interface Section {
   readonly name?: string | undefined;
   readonly account_id?: string;
   readonly durable_objects?: { readonly bindings?: readonly Readonly<Record<string, string>>[] };
+  readonly services?: readonly { readonly service: string }[];
   readonly env?: Readonly<Record<string, Section>>;
 }
 
@@ -39,13 +63,20 @@ export function projectAt(folder: string): Project | null {
   const paths = [...CONFIGURATIONS, TYPED_CONFIGURATION].map((name) => join(folder, name));
   const path = paths.find(existsSync);
   if (path === undefined) return null;
+  const { ino: inode, birthtimeMs: createdMs } = statSync(folder);
+  return Object.assign(folderAt(folder), { inode, createdMs }, workerIn(path));
+}
+
+export function placeAt(folder: string, isHome: boolean): Place {
+  return Object.assign(folderAt(folder), { isHome, projects: projectsAround(folder) });
+}
+
+function folderAt(folder: string): Omit<Place, 'projects'> {
   const repository = repositoryOf(folder);
   let commit: readonly [string | undefined] | undefined;
   return {
     folder,
     repository,
-    inode: statSync(folder).ino,
-    ...workerIn(path),
     // Few commands need it, and git takes a while in a long history.
     get firstCommit() {
       commit ??= [repository === null ? undefined : firstCommitOf(repository)];
@@ -54,8 +85,7 @@ export function projectAt(folder: string): Project | null {
   };
 }
 
-/** The projects that contain the folder, from the nearest one to the first with members. */
-export function projectsAround(directory: string): Project[] {
+function projectsAround(directory: string): Project[] {
   const folder = projectOf(directory);
   const project = folder === null ? null : projectAt(folder);
   if (project === null) return [];
@@ -64,26 +94,28 @@ export function projectsAround(directory: string): Project[] {
   return [project, ...(isLast ? [] : projectsAround(above))];
 }
 
-export function repositoryOf(folder: string): string | null {
+function repositoryOf(folder: string): string | null {
   if (existsSync(join(folder, '.git'))) return folder;
   return dirname(folder) === folder ? null : repositoryOf(dirname(folder));
 }
 
-function workerIn(path: string): Pick<Project, 'hasMembers' | 'worker' | 'account'> {
+function workerIn(path: string): Pick<Project, 'hasMembers' | 'worker' | 'account' | 'services'> {
   try {
     const text = readFileSync(path, 'utf8');
     if (path.endsWith(TYPED_CONFIGURATION)) {
       return { hasMembers: text.includes(MEMBER_CLASS), worker: typedName(text)?.slice(1, -1) };
     }
     const top = parseConfiguration<Section>(path, text);
-    const hasMembers = [top, ...Object.values(top.env ?? {})]
+    const sections = [top, ...Object.values(top.env ?? {})];
+    const services = sections.flatMap((it) => it.services ?? []).map((it) => it.service);
+    const hasMembers = sections
       .flatMap((section) => section.durable_objects?.bindings ?? [])
       .some(
         (it) =>
           (it['name'] === MEMBER_BINDING || it['class_name'] === MEMBER_CLASS) &&
           !it['script_name'],
       );
-    return { hasMembers, worker: top.name, account: top.account_id };
+    return { hasMembers, worker: top.name, account: top.account_id, services };
   } catch {
     // A file in the middle of an edit must not lead to another project's login.
     return { hasMembers: true };

@@ -1,0 +1,90 @@
+import { basename, dirname, join, relative, sep } from 'node:path';
+import type { Login } from './login.ts';
+import { areUnrelated, isSameFolder, type Place, type Project, type projectAt } from './project.ts';
+
+/** What ties a login to a folder. A fact that is unknown on either side is no match. */
+
+/** Whether the login was saved in this project's folder, under any name of it or of its Worker. */
+export function isOwn(here: Project, { project, isGone }: Login): boolean {
+  if (project === null) return false;
+  if (!isGone) return project.folder === here.folder;
+  return (
+    isSameFolder(project, here) || (project.folder === here.folder && shareHistory(project, here))
+  );
+}
+
+/** A repository may have two Workers of one name, so the path within it counts too. */
+export function isClone(here: Project, { project }: Login): boolean {
+  if (project?.worker === undefined || project.worker !== here.worker) return false;
+  const [path, other] = [project, here].map((it) => relative(it.repository ?? '', it.folder));
+  return path === other && project.account === here.account && shareHistory(project, here);
+}
+
+/** Whether no fact tells the projects apart. Release 0.5.0 has recorded only a folder's path. */
+export function mayBeOf(here: Project, { project, isGone }: Login): boolean {
+  if (project === null) return false;
+  if (project.worker === undefined) return isGone;
+  if (project.folder === here.folder) return true;
+  return project.worker === here.worker && !areUnrelated(project, here);
+}
+
+/** Whether the login's project is in this repository, or was before the repository moved. */
+export function isInRepository(place: Place, { project, isGone }: Login): boolean {
+  if (place.repository === null || project === null) return false;
+  const isHere = project.repository === place.repository;
+  return isGone ? (isHere && !project.firstCommit) || shareHistory(place, project) : isHere;
+}
+
+/** Whether a folder without a login of its own may use this one. */
+export function isTied(place: Place, login: Login, projectIn: typeof projectAt): boolean {
+  const [{ project }, home] = [login, place.projects.at(-1)];
+  if (project === null) return true;
+  if (place.projects.some((each) => isOwn(each, login) || isClone(each, login))) return true;
+  // Each Worker with members has a cluster of its own.
+  if (home?.hasMembers && project.hasMembers) return false;
+  if (home?.account && project.account && home.account !== project.account) return false;
+  if (isInRepository(place, login)) return true;
+  if (place.repository !== null) return !home?.hasMembers && shareHistory(place, project);
+  if (home === undefined || project.repository !== null) return false;
+  // Without git, only their folders and a service binding show that two Workers belong together.
+  if (contains(home.folder, project.folder)) return true;
+  const beside = projectIn(join(dirname(home.folder), basename(project.folder)));
+  return beside !== null && isOwn(beside, login) && (binds(home, beside) || binds(beside, home));
+}
+
+/** Whether the folder may mean this login, although it must not use it without a tie. */
+export function isNear(place: Place, login: Login): boolean {
+  const { project, isGone } = login;
+  if (isInRepository(place, login) || place.projects.some((it) => mayBeOf(it, login))) return true;
+  if (place.repository !== null) return isGone && project?.worker === undefined;
+  // Without git, any folder around a project may be the root of its monorepo.
+  return project?.repository === null && !place.isHome && contains(place.folder, project.folder);
+}
+
+/** Whether a script may have logged in elsewhere in the repository, and then have come here. */
+export function competes(login: Login, own: Login, here: Project, place: Place): boolean {
+  const { project, repository, typedIn } = login;
+  if (project !== null) {
+    if (project.worker === undefined && login.isGone) return own.isGone;
+    return project.hasMembers !== here.hasMembers && isInRepository(place, login);
+  }
+  const before = own.project ?? here;
+  if (repository === null) {
+    return [here, before].some((it) => !it.repository && typedIn && contains(typedIn, it.folder));
+  }
+  // Between two moves, the root around the project may have had any name.
+  const hasRoot = here.repository !== null && here.repository !== here.folder;
+  return repository === here.repository || (hasRoot && before.repository !== here.repository);
+}
+
+export function contains(folder: string, path: string): boolean {
+  return `${path}${sep}`.startsWith(`${folder}${sep}`);
+}
+
+function shareHistory(one: Place | Project, other: Project): boolean {
+  return one.firstCommit !== undefined && one.firstCommit === other.firstCommit;
+}
+
+function binds({ services = [] }: Project, { worker }: Project): boolean {
+  return worker !== undefined && services.includes(worker);
+}
