@@ -15,11 +15,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { must } from '../../src/shared/lib/assert.ts';
 import { get, put } from '../e2e/client.ts';
 import { eventually, freeFirstPort, StartedProgram } from '../e2e/cluster.ts';
+import { withoutEtcd } from '../e2e/real_etcd.ts';
 import { blocksOf, read } from '../manual/markdown.ts';
 import { inProduction } from '../manual/production.ts';
 import { Account } from './account.ts';
 import { BETTER_AUTH, checkBetterAuth } from './better_auth.ts';
 import { Owner } from './owner.ts';
+import { checkRecordsInWorkers, checkRecordsOnEtcd } from './records.ts';
 import { SYMPTOMS } from './symptoms.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -245,6 +247,16 @@ it('is the secondary storage of Better Auth, as the guide says', async () => {
   await checkBetterAuth(project);
 });
 
+describe('edgetcd/records', () => {
+  let project = '';
+  beforeAll(() => {
+    project = install('records', tarball);
+  });
+
+  it('runs in Workers', () => checkRecordsInWorkers(project));
+  it.skipIf(withoutEtcd)('runs against etcd', () => checkRecordsOnEtcd(project));
+});
+
 /** Replaces the tarball with one of another build. @returns the id of that build */
 function packNextBuild(id: string): string {
   const directory = mkdtempSync(join(workshop, 'next-'));
@@ -310,12 +322,12 @@ describe("the quick start's user", () => {
   });
 
   it('copies the files of the page on records, and their types pass', () => {
-    const folder = join(project, 'src', 'recipe');
+    const folder = join(project, 'src', 'records');
     const client = "declare const etcd: import('edgetcd/client').Etcd;\n";
     mkdirSync(folder);
-    for (const { code, directives } of blocksOf(read('docs/guide/records.md'))) {
+    for (const { code, directives, line } of blocksOf(read('docs/guide/records.md'))) {
       const { file } = directives;
-      writeFileSync(join(folder, file ?? 'use.ts'), file ? code : client + code);
+      writeFileSync(join(folder, file ?? `use${line}.ts`), file ? code : client + code);
     }
     run(project, 'npx', 'tsc');
     rmSync(folder, { recursive: true });
