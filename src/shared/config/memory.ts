@@ -191,6 +191,11 @@ export const responseLimits = {
   pieceBytes: 256 * KiB,
   /** A self-hosted member sends a larger response to a read over HTTP in pieces. */
   selfHostedWholeBytesMax: 2.5 * MiB,
+  /**
+   * A session's response in pieces ends after so long without a read, even if no call needs its
+   * room. Its member must stay awake for it, and is billed although the client may have vanished.
+   */
+  sessionPauseMsMax: 3_600_000,
   /** What the client of a session may leave unread before the next piece waits. */
   unreadBytesMax: 2 * MiB,
   /**

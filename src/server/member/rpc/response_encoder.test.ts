@@ -6,7 +6,7 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { outcomeOfError } from '../../../shared/api/errors/outcome.ts';
 import { RangeResponseSchema } from '../../../shared/api/gen/rpc_pb.ts';
 import { methodOf } from '../../../shared/api/methods.ts';
-import { memoryBudget } from '../../../shared/config/memory.ts';
+import { memoryBudget, responseLimits } from '../../../shared/config/memory.ts';
 import { limits } from '../../../shared/config.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { Pieces } from './pieces.ts';
@@ -119,6 +119,32 @@ describe('the response to a unary call', () => {
     (second as Pieces).close();
     await environment.pass(limits.streamSweepMs);
     expect(environment.timers).toEqual([]);
+  });
+
+  it('outlasts any pause of its client, without a timer, while the room suffices', async () => {
+    const stream = (read(12, GATEWAY) as Pieces).stream();
+    await environment.pass(2 * limits.streamStallMs);
+    expect(environment.timers).toEqual([]);
+    expect(read(7, GATEWAY)).toBeInstanceOf(Pieces);
+    expect(await new Response(stream).json()).toMatchObject({ kvs: { length: 12 } });
+  });
+
+  it.each([
+    ['read', (values: number) => read(values, GATEWAY)],
+    ['write', write],
+  ])('to a %s ends only as many stalled ones as it needs', async (_, respond) => {
+    const [first, second] = [respond(9) as Pieces, respond(9) as Pieces];
+    await environment.pass(2 * limits.streamStallMs);
+    expect(respond(9)).toBeInstanceOf(Pieces);
+    expect(() => first.next()).toThrow('does not read');
+    expect(second.next()).not.toBeNull();
+  });
+
+  it('in a session does not keep its member awake for ever', () => {
+    const pieces = write(9) as Pieces;
+    environment.advance(responseLimits.sessionPauseMsMax);
+    expect(environment.timers).toEqual([]);
+    expect(() => pieces.next()).toThrow('does not read');
   });
 
   it.each([

@@ -7,13 +7,12 @@ import { descriptorOf } from '../../../shared/api/protobuf/descriptors.ts';
 import { marshalledSize } from '../../../shared/api/protobuf/message_size.ts';
 import { encodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
 import { approximateBytes, binaryPieces, jsonPieces } from '../../../shared/api/response_pieces.ts';
-import { ByteBudget } from '../../../shared/api/waiting/byte_budget.ts';
 import type { Patience } from '../../../shared/api/waiting/line.ts';
 import { type MemoryBudget, responseLimits, unreadLimits } from '../../../shared/config/memory.ts';
 import { limits } from '../../../shared/config.ts';
 import { RESPONSE_LOST, tooLarge } from '../../state/mvcc/response_room.ts';
 import type { MemberEnvironment } from '../environment.ts';
-import { Pieces } from './pieces.ts';
+import { type Pieces, PiecesRoom } from './pieces.ts';
 
 /** A unary call whose response is to be encoded. */
 export interface ServedCall {
@@ -41,8 +40,8 @@ export interface Room {
 export class ResponseEncoder {
   readonly #environment: Pick<MemberEnvironment, 'config' | 'nowMs' | 'setTimer'>;
   readonly #memory: MemoryBudget;
-  readonly #reads: ByteBudget;
-  readonly #writes: ByteBudget;
+  readonly #reads: PiecesRoom;
+  readonly #writes: PiecesRoom;
 
   constructor(environment: Pick<MemberEnvironment, 'config' | 'nowMs' | 'setTimer'>) {
     this.#environment = environment;
@@ -55,9 +54,9 @@ export class ResponseEncoder {
     // etcd serves a crowd of large reads however long that takes, and so does its stand-in.
     const { selfHostedBytesMax, selfHostedWaitingMax: countMax } = unreadLimits;
     this.#reads = environment.config.isSelfHosted
-      ? new ByteBudget(selfHostedBytesMax, { ...rules, countMax, order: 'together' }, environment)
-      : new ByteBudget(responseBytesMax, rules, environment);
-    this.#writes = new ByteBudget(responseBytesMax, rules, environment);
+      ? new PiecesRoom(selfHostedBytesMax, { ...rules, countMax, order: 'together' }, environment)
+      : new PiecesRoom(responseBytesMax, rules, environment);
+    this.#writes = new PiecesRoom(responseBytesMax, rules, environment);
   }
 
   /** @throws EtcdError if the response is too large */
@@ -111,10 +110,8 @@ export class ResponseEncoder {
 
   #inPieces(call: ServedCall, response: Message, encode: Encode): Pieces | Promise<Pieces> {
     const bytes = this.#sizeOf(call, response);
-    const budget = call.again === null ? this.#writes : this.#reads;
-    if (budget.tryReserve(bytes)) {
-      return new Pieces(encode(response), bytes, () => budget.release(bytes), this.#environment);
-    }
+    const room = call.again === null ? this.#writes : this.#reads;
+    if (room.budget.tryReserve(bytes)) return room.open(encode(response), bytes);
     if (call.again !== null) return this.#readAgain(call, call.again, bytes, encode);
     throw besideOthers();
   }
@@ -125,13 +122,12 @@ export class ResponseEncoder {
     bytes: number,
     encode: Encode,
   ): Promise<Pieces> {
-    await this.#reads.reserve(bytes, call.context);
-    const release = () => this.#reads.release(bytes);
+    await this.#reads.budget.reserve(bytes, call.context);
     try {
       const response = await again();
-      return new Pieces(encode(response), this.#sizeOf(call, response), release, this.#environment);
+      return this.#reads.open(encode(response), this.#sizeOf(call, response), bytes);
     } catch (error) {
-      release();
+      this.#reads.budget.release(bytes);
       throw error;
     }
   }

@@ -7,14 +7,21 @@ interface Clock {
   setTimer(callback: () => void, ms: number): () => void;
 }
 
-/** With `together`, calls keep their order too, but none is refused before its deadline. */
-type BudgetRules = Omit<LineRules, 'order'> & { readonly order?: 'together' };
+export interface BudgetRules extends Omit<LineRules, 'order'> {
+  /** With `together`, calls keep their order too, but none is refused before its deadline. */
+  readonly order?: 'together';
+  /** A call lacks room. @returns whether the owner has released bytes that lay idle */
+  readonly reclaim?: () => boolean;
+  /** The callers are requests that may not wake each other, so each waits for its own timer. */
+  readonly polls?: boolean;
+}
 
 /** Limits the bytes that are in use at a time. Those that do not fit wait, in order. */
 export class ByteBudget {
   readonly #bytesMax: number;
   readonly #line: Line<Waiter & { readonly bytes: number; admit(): void }>;
   readonly #clock: Clock;
+  readonly #rules: BudgetRules;
   #bytes = 0;
   #reviewedMs: number | null = null;
 
@@ -22,11 +29,13 @@ export class ByteBudget {
     this.#bytesMax = bytesMax;
     this.#line = new Line({ order: 'arrival', ...rules });
     this.#clock = clock;
+    this.#rules = rules;
   }
 
   /** Reserves the bytes if they fit now. More than the whole budget fits when nothing is in use. */
   tryReserve(bytes: number): boolean {
-    if (this.#line.length > 0 || !this.#fits(bytes)) return false;
+    if (this.#line.length > 0) return false;
+    while (!this.#fits(bytes)) if (!this.#rules.reclaim?.()) return false;
     this.#bytes += bytes;
     return true;
   }
@@ -42,7 +51,7 @@ export class ByteBudget {
     const ended = new Promise<void>((wake) => {
       const end = (how: typeof outcome) => {
         outcome = how;
-        wake();
+        if (!this.#rules.polls) wake();
       };
       const admit = () => {
         reserved();
@@ -72,6 +81,8 @@ export class ByteBudget {
       this.#bytes += next.bytes;
       next.admit();
     }
+    // A release continues here.
+    if (this.#line.length > 0) this.#rules.reclaim?.();
   }
 
   #fits(bytes: number): boolean {
