@@ -13,12 +13,9 @@ export class OpenWork {
   /** In the order of their beginning. */
   readonly #entries = new Set<Entry>();
 
-  /**
-   * @param sinceMs the arrival of a request that has waited in a queue
-   * @returns a function for the end of the work
-   */
-  begin(giveBack: () => void, sinceMs = Date.now()): () => void {
-    const entry = { sinceMs, giveBack };
+  /** @returns a function for the end of the work */
+  begin(giveBack: () => void): () => void {
+    const entry = { sinceMs: Date.now(), giveBack };
     this.#entries.add(entry);
     return () => {
       if (this.#entries.delete(entry)) giveBack();

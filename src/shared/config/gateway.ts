@@ -5,6 +5,12 @@ export const gatewayLimits = {
    * member serves within two seconds; after five, clients of etcd give up as well.
    */
   objectRetryMs: 5_000,
+  /**
+   * A request with a large body shows at this interval that it still runs. If it misses so many
+   * beats of other requests, the platform has ended it. Those can wait three times as long.
+   */
+  largeBodyBeatMs: 250,
+  largeBodyBeatsMissed: 8,
   /** After a client's deadline the gateway waits so long for the member's own error. */
   deadlineGraceMs: 250,
   /**

@@ -82,6 +82,24 @@ it('takes a refused request out of the queue', async () => {
   expect(begun).toEqual(['first', 'next']);
 });
 
+it('gets back the room of ended requests while the next one still waits', async () => {
+  const { begun, begin } = setUp();
+  begin('ended', limits.largeBodiesBytesMax);
+  await vi.advanceTimersByTimeAsync(0);
+  vi.clearAllTimers();
+  begin('next', limits.largeBodiesBytesMax, '10S');
+  await vi.advanceTimersByTimeAsync(2_500);
+  expect(begun).toEqual(['ended', 'next']);
+});
+
+it('takes no request for ended after a pause of the isolate', async () => {
+  const { begun, begin } = setUp();
+  for (const name of ['first', 'second']) begin(name, limits.largeBodiesBytesMax);
+  vi.setSystemTime(Date.now() + 10_000);
+  await vi.advanceTimersByTimeAsync(5_000);
+  expect(begun).toEqual(['first']);
+});
+
 it('gets back the room of all requests that the platform has dropped while they waited', async () => {
   const { begun, begin } = setUp();
   const first = begin('first', limits.largeBodiesBytesMax);

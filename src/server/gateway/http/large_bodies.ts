@@ -1,8 +1,8 @@
 import { ByteBudget } from '../../../shared/api/waiting/byte_budget.ts';
 import { limits } from '../../../shared/config.ts';
+import { mayWakeOthers } from '../../../shared/lib/cross_request.ts';
 import { wallClock } from '../../../shared/lib/timers.ts';
 import { callContext } from '../call_context.ts';
-import { OpenWork } from '../open_work.ts';
 import { declaredBytes } from './body.ts';
 
 const RELEASE = Symbol('release');
@@ -14,6 +14,14 @@ export function releaseOf(request: Large): (() => void) | undefined {
   return request[RELEASE];
 }
 
+/** A request that has room, or waits for it. */
+interface Holder {
+  readonly bytes: number;
+  readonly arrivedMs: number;
+  /** The last one at which it still ran. */
+  beat: number;
+}
+
 /**
  * Requests with large bodies. A body takes ten times its size in the isolate, which the gateway may
  * share with members, so what does not fit waits before it is read.
@@ -21,31 +29,60 @@ export function releaseOf(request: Large): (() => void) | undefined {
 export class LargeBodies {
   readonly #budget = new ByteBudget(
     limits.largeBodiesBytesMax,
-    { countMax: limits.largeBodiesWaitingMax, refusal: 'tooManyLargeBodies' },
+    {
+      countMax: limits.largeBodiesWaitingMax,
+      refusal: 'tooManyLargeBodies',
+      reclaim: () => this.#reclaim(),
+      polls: !mayWakeOthers(),
+    },
     wallClock,
   );
-  readonly #open = new OpenWork();
+  readonly #holders = new Set<Holder>();
+  /** A count and no time, because after a pause of the isolate all requests would seem ended. */
+  #beat = 0;
+  #beatMs = 0;
 
   /** @param serve reads the body and handles the request. @throws EtcdError after a long wait */
   async run<T>(request: Large, serve: () => Promise<T>): Promise<T> {
     const bytes = declaredBytes(request) ?? 0;
     // A body above the limit is refused unread.
     if (bytes < limits.largeBodyBytes || bytes > limits.bodyBytesMax) return serve();
-    this.#open.expire();
-    const arrivedMs = Date.now();
-    let end = () => {};
+    const holder = { bytes, arrivedMs: Date.now(), beat: this.#beat };
     const { timeoutMs } = callContext(request.headers);
     // The wait must leave the request most of `openWorkMs`.
     const caller = { timeoutMs: timeoutMs && Math.min(timeoutMs, limits.assumedTimeoutMs) };
-    await this.#budget.reserve(bytes, caller, () => {
-      // Not after the wait, because the platform may have dropped the request meanwhile.
-      end = this.#open.begin(() => this.#budget.release(bytes), arrivedMs);
-    });
-    request[RELEASE] = end;
+    const beats = setInterval(() => this.#stillRuns(holder), limits.largeBodyBeatMs);
     try {
+      // Not after the wait, because the platform may have dropped the request meanwhile.
+      await this.#budget.reserve(bytes, caller, () => this.#holders.add(holder));
+      request[RELEASE] = () => this.#release(holder);
       return await serve();
     } finally {
-      end();
+      clearInterval(beats);
+      this.#release(holder);
     }
+  }
+
+  #stillRuns(holder: Holder): void {
+    if (Date.now() - this.#beatMs >= limits.largeBodyBeatMs) {
+      this.#beat++;
+      this.#beatMs = Date.now();
+    }
+    holder.beat = this.#beat;
+  }
+
+  #release(holder: Holder): void {
+    if (this.#holders.delete(holder)) this.#budget.release(holder.bytes);
+  }
+
+  /** The platform may drop a request whose client has gone without running its `finally`. */
+  #reclaim(): boolean {
+    const latestMs = Date.now() - limits.openWorkMs;
+    const latestBeat = this.#beat - limits.largeBodyBeatsMissed;
+    const ended = [...this.#holders].find(
+      (it) => it.beat <= latestBeat || it.arrivedMs <= latestMs,
+    );
+    if (ended) this.#release(ended);
+    return ended !== undefined;
   }
 }

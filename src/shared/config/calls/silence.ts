@@ -33,6 +33,10 @@ export const silenceLimits = {
   connectionWaitMs: 500,
   /** In a request that is short of them, a call waits so long for others to share the last one. */
   shareMs: 15,
+  /** Where one request may not wake another, a call looks so often for a free connection. */
+  pollMs: 5,
+  /** The requests behind service bindings whose calls a gateway counts: those that called last. */
+  boundRequestsMax: 1_024,
   /** The platform resets an object whose storage has stalled for so long. */
   stallMsMax: 30_000,
   /** A member that responds without a leader is avoided for a few elections. */
