@@ -1,3 +1,4 @@
+import { BINDING_TARGET } from '../shared/api/auth/binding_target.ts';
 import { Code } from '../shared/api/errors/client_errors.ts';
 import { formatRevision } from '../shared/api/freshness.ts';
 import type { RangeRequest, RangeResponse, UnaryMethods } from '../shared/api/gen/messages.ts';
@@ -20,6 +21,7 @@ import { Calls } from './transport/calls.ts';
 import type { Channel, Fetcher, Init, UnaryPath } from './transport/channel.ts';
 import { DefaultChannel } from './transport/default_channel.ts';
 import { HttpChannel } from './transport/http_channel.ts';
+import { InvocationIds } from './transport/invocation_ids.ts';
 import { SessionChannel } from './transport/session_channel.ts';
 import { SharedLogin } from './transport/shared_login.ts';
 import { openPlatformSocket, socketOpenerOf } from './transport/socket.ts';
@@ -208,7 +210,9 @@ function channelOf(url: string, options: EtcdOptions): Channel {
     fetch: (input, init) => (fetch ? fetch(input, init) : globalThis.fetch(input, init)),
   };
   const httpUrl = url.replace(/^ws/, 'http');
-  const newHttp = () => new HttpChannel(httpUrl, fetcher);
+  const isService = options.binding && !(BINDING_TARGET in options.binding);
+  const invocations = isService ? new InvocationIds(options.request !== undefined) : undefined;
+  const newHttp = () => new HttpChannel(httpUrl, fetcher, invocations);
   // The platform's WebSocket would bypass whatever the caller's fetch adds, such as a certificate.
   if (transport === 'fetch' || (!transport && fetch && !webSocket)) return newHttp();
   const openAt = webSocket ?? (binding ? socketOpenerOf(binding) : openPlatformSocket);
@@ -224,8 +228,12 @@ function channelOf(url: string, options: EtcdOptions): Channel {
   // A replica cannot tell whether the cluster has a leader.
   const ofWatches = prefer === 'reads' && !options.requireLeader ? 'watches' : prefer;
   if (!transport) {
-    return new DefaultChannel(httpUrl, fetcher, options.clock ?? platformClock, (opener) =>
-      newSession(opener === 'watch' ? ofWatches : prefer),
+    return new DefaultChannel(
+      httpUrl,
+      fetcher,
+      options.clock ?? platformClock,
+      (opener) => newSession(opener === 'watch' ? ofWatches : prefer),
+      invocations,
     );
   }
   const http = newHttp();

@@ -1,11 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
+import type { MemberNamespace } from '../../server/gateway/gateway_config.ts';
 import { nearestLocation, roundTripMs } from '../../shared/api/placement/round_trips.ts';
 import { seededPrng } from '../../shared/lib/prng.ts';
 import { DEFAULTS, readConditions, readDeploy, readFault } from './conditions.ts';
 import { DailyLimits } from './daily_limits.ts';
 import { withEndOfWaitUntil } from './edge.ts';
 import { Invocation } from './invocation.ts';
+import { LocalPlatform } from './local_platform.ts';
 import { Meter } from './meter.ts';
 import { ObjectConditions, rowBytes } from './object_conditions.ts';
 import { OutputGate } from './output_gate.ts';
@@ -123,6 +125,23 @@ it('the seventh call of a request waits for one of the six', async () => {
   replies[0]?.();
   await calls[0];
   expect(replies).toHaveLength(7);
+});
+
+it.each([
+  ['one request', () => 'a', 6],
+  ['different requests', String, 8],
+])('calls through a service binding have the connections of %s', async (_, idOf, expected) => {
+  vi.useFakeTimers();
+  using _timers = vi.spyOn(Meter, 'countTimers').mockReturnValue();
+  const late = vi.fn((_ticket: string) => new Promise(() => {}));
+  const env = { MEMBER: { getByName: () => ({ late }) }, EDGETCD_CONDITIONS: '{"openCallsMax":6}' };
+  const platform = new LocalPlatform(env as never);
+  const { MEMBER } = platform.gatewayEnv(env, 'EU');
+  const call = () => (MEMBER as unknown as MemberNamespace).getByName('edgetcd/m1').late('');
+  for (let i = 0; i < 8; i++) void platform.serve(call, idOf(i));
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect(late).toHaveBeenCalledTimes(expected);
+  vi.useRealTimers();
 });
 
 it('a rollout only adds objects, and resets those that stay awake too long', () => {

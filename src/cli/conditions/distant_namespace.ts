@@ -83,7 +83,11 @@ function distantMember(member: MemberRpc, name: string, route: Route): MemberRpc
   return {
     ...(Object.fromEntries(calls) as unknown as MemberRpc & FeedRpc),
     // Peers pass a URL and an init instead of a Request.
-    fetch: far(async (...args) => distant(await member.fetch(...args))),
+    fetch: far(async (...args) => {
+      // A call that was aborted in the queue must not keep its connection.
+      args[0].signal?.throwIfAborted();
+      return distant(await member.fetch(...args));
+    }),
   };
 }
 

@@ -5,26 +5,32 @@ export class Invocation {
   readonly #plan: Plan | null;
   readonly #depth: number;
   #subrequests = 0;
-  #freeCalls: number;
-  readonly #queue: (() => void)[] = [];
+  #connections: { free: number; readonly queue: (() => void)[] };
 
   /** @param openCallsMax 0: any number */
   constructor(plan: Plan | null, depth = 1, openCallsMax = 0) {
     this.#plan = plan;
-    this.#freeCalls = openCallsMax || Infinity;
+    this.#connections = { free: openCallsMax || Infinity, queue: [] };
     this.#depth = depth;
+  }
+
+  /** A call through a service binding, which has subrequests of its own but no connections. */
+  bound(): Invocation {
+    const invocation = new Invocation(this.#plan, this.#depth);
+    invocation.#connections = this.#connections;
+    return invocation;
   }
 
   /** Makes a call as soon as few enough others wait for their replies. */
   async open<R>(call: () => Promise<R>): Promise<R> {
-    if (this.#freeCalls > 0) this.#freeCalls--;
-    else await new Promise<void>((resolve) => this.#queue.push(resolve));
+    if (this.#connections.free > 0) this.#connections.free--;
+    else await new Promise<void>((resolve) => this.#connections.queue.push(resolve));
     try {
       return await call();
     } finally {
-      const next = this.#queue.shift();
+      const next = this.#connections.queue.shift();
       if (next) next();
-      else this.#freeCalls++;
+      else this.#connections.free++;
     }
   }
 

@@ -6,6 +6,10 @@ import {
   type Place,
   roundTripMs,
 } from '../../shared/api/placement/round_trips.ts';
+import { silenceLimits } from '../../shared/config/calls/silence.ts';
+import { platformLimits } from '../../shared/config/platform.ts';
+import { mayWakeOthers } from '../../shared/lib/cross_request.ts';
+import { Cache } from '../../shared/lib/lru_cache.ts';
 import { parsePairs } from '../../shared/lib/pairs.ts';
 import { type Prng, seededPrng } from '../../shared/lib/prng.ts';
 import {
@@ -48,6 +52,8 @@ export class LocalPlatform {
   readonly versions: Versions;
   readonly #prng: Prng;
   readonly #requests = createScope<Invocation>();
+  /** The requests of Workers that call through a service binding, by the id from their client. */
+  readonly #callers = new Cache<Invocation>(silenceLimits.boundRequestsMax, Infinity);
   readonly #events = createScope<Meter>();
   /** The depth of the newest call to each object. Locally all objects share this isolate. */
   readonly #depths = new Map<string, number>();
@@ -114,11 +120,24 @@ export class LocalPlatform {
     return this.#envAt(env, object.version, () => this.#locationOf(object.name), object);
   }
 
-  /** Runs a request to the Worker, with limits of its own. */
-  serve<R>(work: () => R): R {
+  /**
+   * Runs a request to the Worker, with limits of its own.
+   * @param callerId names the request of another Worker, whose connections this one shares
+   */
+  async serve<R>(work: () => Promise<R>, callerId: string | null): Promise<R> {
+    if (!this.#requests) return work();
     const { plan, openCallsMax } = this.conditions;
-    const invocation = new Invocation(plan, 1, openCallsMax);
-    return this.#requests ? this.#requests.run(invocation, work) : work();
+    const own = new Invocation(plan, 1, openCallsMax);
+    if (callerId === null || !mayWakeOthers()) return this.#requests.run(own, work);
+    const caller = this.#callers.get(callerId) ?? own;
+    this.#callers.set(callerId, caller, 0);
+    // The runtime cancels a request that waits only for another one.
+    const alive = setInterval(() => {}, platformLimits.waitUntilMs);
+    try {
+      return await this.#requests.run(caller.bound(), work);
+    } finally {
+      clearInterval(alive);
+    }
   }
 
   /** @param called the object whose call it is; otherwise no call has caused it */

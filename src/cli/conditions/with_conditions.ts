@@ -1,3 +1,4 @@
+import { INVOCATION_HEADER } from '../../shared/api/invocation_header.ts';
 import { CONTINENTS } from '../../shared/api/placement/round_trips.ts';
 import { ConditionsError, readDeploy, readFault } from './conditions.ts';
 import { CALLS } from './distant_namespace.ts';
@@ -92,7 +93,8 @@ function nearClient(fetch: Fetch, platformOf: (env: object) => LocalPlatform): F
     }
     const arrived = atTheEdge(request, continent, placement);
     const own = platform.gatewayEnv(env, placement ?? continent);
-    const respond = () => platform.serve(() => fetch(arrived, own, context));
+    const callerId = request.headers.get(INVOCATION_HEADER);
+    const respond = () => platform.serve(() => fetch(arrived, own, context), callerId);
     return context && 'waitUntil' in context ? withEndOfWaitUntil(context, respond) : respond();
   };
 }

@@ -4,6 +4,7 @@ import { connectionLost } from '../error.ts';
 import { HangUp, nowMs, onAbort, sleepBy } from '../limits.ts';
 import type { CallContext, Encoded, Fetcher, StreamPath } from './channel.ts';
 import { HttpChannel } from './http_channel.ts';
+import type { InvocationIds } from './invocation_ids.ts';
 import { fromJson } from './json.ts';
 import { requestSchema } from './schema.ts';
 import type { SessionChannel } from './session_channel.ts';
@@ -48,8 +49,9 @@ export class DefaultChannel extends HttpChannel {
     fetcher: Fetcher,
     clock: Clock,
     newSession: (opener: Opener) => SessionChannel,
+    invocations?: InvocationIds,
   ) {
-    super(url, fetcher);
+    super(url, fetcher, invocations);
     this.#clock = clock;
     this.#newSession = newSession;
   }

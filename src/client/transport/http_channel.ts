@@ -1,6 +1,7 @@
 import { freshnessHeaders, provenanceOf } from '../../shared/api/freshness.ts';
 import { type StreamMethods, WAITING_PATHS } from '../../shared/api/gen/messages.ts';
 import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../../shared/api/idempotency.ts';
+import { INVOCATION_HEADER } from '../../shared/api/invocation_header.ts';
 import { FOLLOWING_PATHS, MAY_MOVE, NOTHING_DONE } from '../../shared/api/stream_call.ts';
 import { clientClosed, connectionLost, EtcdError, errorOf, notEtcd, reasonOf } from '../error.ts';
 import { HangUp, nowMs } from '../limits.ts';
@@ -13,6 +14,7 @@ import type {
   StreamPath,
   UnaryPath,
 } from './channel.ts';
+import type { InvocationIds } from './invocation_ids.ts';
 import { encodeJson, fromJson } from './json.ts';
 import { HEARTBEATS, orSilence, readLines, readText } from './lines.ts';
 import { type Fields, requestSchema, responseSchema } from './schema.ts';
@@ -21,12 +23,14 @@ import { type Fields, requestSchema, responseSchema } from './schema.ts';
 export class HttpChannel implements Channel {
   readonly #url: string;
   readonly #fetcher: Fetcher;
+  readonly #invocations: InvocationIds | undefined;
   readonly #closed = new AbortController();
 
   /** @param url without a trailing slash */
-  constructor(url: string, fetcher: Fetcher) {
+  constructor(url: string, fetcher: Fetcher, invocations?: InvocationIds) {
     this.#url = url;
     this.#fetcher = fetcher;
+    this.#invocations = invocations;
   }
 
   encode(path: UnaryPath | StreamPath, request: object): string {
@@ -96,6 +100,7 @@ export class HttpChannel implements Channel {
     context: CallContext,
   ): Promise<readonly [unknown, Headers]> {
     const hangUp = new HangUp(context.deadlineMs, context.signal, this.#closed.signal);
+    const invocation = this.#invocations?.current();
     let isSent = false;
     try {
       const response = await this.#send(method, path, body, context, hangUp.signal);
@@ -109,6 +114,7 @@ export class HttpChannel implements Channel {
       throw this.#lost(error, hangUp.signal, isSent);
     } finally {
       hangUp.done();
+      if (invocation) this.#invocations?.resume(invocation);
     }
   }
 
@@ -122,6 +128,7 @@ export class HttpChannel implements Channel {
   ): Promise<Response> {
     signal.throwIfAborted();
     const headers = freshness ? freshnessHeaders(freshness) : {};
+    if (this.#invocations) headers[INVOCATION_HEADER] = this.#invocations.current();
     if (accept) headers['accept'] = accept;
     if (token !== null) headers['authorization'] = token;
     if (deadlineMs !== Infinity) {

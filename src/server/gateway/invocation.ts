@@ -1,4 +1,7 @@
+import { INVOCATION_HEADER } from '../../shared/api/invocation_header.ts';
 import type { Origin } from '../../shared/api/placement/origin.ts';
+import { silenceLimits } from '../../shared/config/calls/silence.ts';
+import { Cache } from '../../shared/lib/lru_cache.ts';
 import { OpenCalls } from './open_calls.ts';
 
 /** The event of the embedding Worker during which it calls the gateway. */
@@ -31,14 +34,21 @@ type Invoked = Request & { [INVOCATION]?: Invocation; [CALLS]?: OpenCalls };
 /** The events of the Worker that have called one gateway. */
 export class Invocations {
   readonly #calls = new WeakMap<object, OpenCalls>();
+  /** Each call through a service binding is a new event, so the client names its request. */
+  readonly #bound = new Cache<OpenCalls>(silenceLimits.boundRequestsMax, Infinity);
 
   /** Attaches the invocation to a request, because only the request passes all routers. */
   attach(request: Invoked, invocation: Invocation): void {
     request[INVOCATION] = invocation;
     const event = workerContext(invocation) ?? invocation.request;
-    if (!event) return;
-    request[CALLS] = this.#calls.get(event) ?? new OpenCalls();
-    this.#calls.set(event, request[CALLS]);
+    const id = 'bindingProps' in invocation ? request.headers.get(INVOCATION_HEADER) : null;
+    if (id !== null) {
+      request[CALLS] = this.#bound.get(id) ?? new OpenCalls();
+      this.#bound.set(id, request[CALLS], 0);
+    } else if (event) {
+      request[CALLS] = this.#calls.get(event) ?? new OpenCalls();
+      this.#calls.set(event, request[CALLS]);
+    }
   }
 }
 
