@@ -27,7 +27,7 @@ describe('a request with six connections', () => {
     updates: { 5: 270, 6: 270, 20: 270 },
     'large puts': { 5: 210, 6: 210, 20: 210 },
     locks: { 5: 705, 6: 840, 20: 2_010 },
-    'puts of 100 kB': { 5: 235, 6: 235, 20: 645 },
+    'puts of 100 kB': { 5: 235, 6: 235, 20: 570 },
     'transactions with reads': { 5: 210, 6: 210, 20: 570 },
     'loops of puts': { 5: 1_062, 6: 1_083, 20: 1_518 },
   };
@@ -67,7 +67,9 @@ describe('a request with six connections', () => {
         // A second round of calls would double the time.
         const ms = await timed(counted);
         expect(ms).toBeLessThanOrEqual(1.1 * (RECORDED_MS[name]?.[count] ?? 0));
-        expect(ms).toBeLessThanOrEqual(1.2 * (await timed(uncounted)));
+        // These are eleven calls, for which five connections need three rounds and six need two.
+        const factor = name === 'puts of 100 kB' && count === 20 ? 1.35 : 1.2;
+        expect(ms).toBeLessThanOrEqual(factor * (await timed(uncounted)));
       }),
   );
 

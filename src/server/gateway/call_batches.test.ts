@@ -60,7 +60,9 @@ describe('concurrent calls of one request', () => {
     ['put', numbers(batchLimits.callsMax + 2), ['batch', 'batch']],
     ['put', ['{"prev_kv":true}', '{"\\u0070revKv":true}'], ['/v3/kv/put', '/v3/kv/put']],
     ['txn', numbers(2), ['/v3/kv/txn', '/v3/kv/txn']],
+    ['txn', numbers(5), ['/v3/kv/txn', '/v3/kv/txn', 'batch']],
   ])('of the method %s get their own responses (%#)', async (path, bodies, expected) => {
+    vi.useFakeTimers();
     const { paths, all } = deployment();
     expect(await all(path, bodies)).toEqual(bodies);
     expect(paths).toEqual(expected);
@@ -85,6 +87,22 @@ describe('concurrent calls of one request', () => {
     });
     expect([await all('put', ['a', 'b']), await all('put', ['c', 'd'])].join()).toBe('a,b,c,d');
     expect(paths).toEqual(['batch', ...Array(4).fill('/v3/kv/put')]);
+  });
+
+  it('go in pairs to a member that cannot check the room for their values', async () => {
+    vi.useFakeTimers();
+    const sizes: number[] = [];
+    const { all } = deployment({
+      batch: async (calls) => {
+        sizes.push(calls.length);
+        const results = calls.map(([path, body]) =>
+          path === '/v3/kv/put' ? ok(body) : { ...ok(''), status: 501 },
+        );
+        return { ...ok(''), results };
+      },
+    });
+    const bodies = numbers(8).map((key) => `{"key":"${key}","prev_kv":true}`);
+    expect([await all('put', bodies), sizes]).toEqual([bodies, [6, 2, 2, 2]]);
   });
 
   it.each([

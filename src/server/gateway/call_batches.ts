@@ -3,7 +3,10 @@ import {
   type BatchResult,
   type CallReply,
   contextAfter,
+  IF_ROOM_PREFIX,
   type MemberRpc,
+  REPEAT_PREFIX,
+  withoutPrefix,
 } from '../../shared/api/call.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
 import { isUnknownMethod } from '../../shared/api/errors/outcome.ts';
@@ -26,12 +29,26 @@ type Silent = (() => boolean) | undefined;
 /** Sends a write again under its idempotency key. Null: the reply proves nothing. */
 export type Repeat = () => Promise<CallReply | null>;
 
+/** The member has not served the call, because only so many calls like it fit in a batch. */
+interface Returned {
+  readonly callsMax: number;
+}
+
 /** Undefined: the call has had no effect, and the caller must send it alone. */
-type Result = BatchResult | undefined;
+type Result = BatchResult | Returned | undefined;
+
+/** How a call takes part in a batch. */
+export interface Share {
+  /** How much of the batch it fills. */
+  readonly part: number;
+  /** The member must check that the reply has room for its values. */
+  readonly needsRoom: boolean;
+}
 
 interface Waiting {
   readonly call: BatchedCall;
   readonly whenSilent: Silent;
+  readonly needsRoom: boolean;
   resolve(result: Result): void;
   reject(error: unknown): void;
 }
@@ -67,26 +84,29 @@ const MICROTASKS = 8;
 const ROUTES_MAX = 32;
 
 /**
- * How much of a batch the call fills. Values would make the response of a write large.
- * @param isBusy its request is short of connections, so that the call might wait for one
+ * Small gets and writes always share a batch. Others may be slow or large, and share one only if
+ * they might otherwise wait for a connection.
+ * @param isBusy its request may be short of connections
+ * @param callsMax from {@link Returned}
  * @returns null if the call goes alone
  */
 export function shareOfBatch(
   [path, body]: BatchedCall,
-  traits?: BodyTraits,
-  isBusy = false,
-): number | null {
-  const { callsMax, bodyCharsMax, sumCharsMax, valueCallsMax } = batchLimits;
-  const method = methodOf(path);
-  const isSmall = body.length <= bodyCharsMax && !traits?.asksForValues;
+  traits: BodyTraits | undefined,
+  isBusy: boolean,
+  callsMax: number = batchLimits.callsMax,
+): Share | null {
+  const { bodyCharsMax, sumCharsMax, valueCallsMax } = batchLimits;
+  const { asksForValues = false, hasRange = false } = traits ?? {};
+  const method = methodOf(isBusy ? withoutPrefix(path, REPEAT_PREFIX) : path);
+  const isSmall = body.length <= bodyCharsMax && !asksForValues;
   const mayShare = isBusy
     ? method?.batch || method?.keyedAs || method?.urgent
     : method?.batch && isSmall;
   if (!mayShare) return null;
-  return Math.max(
-    1 / (traits?.asksForValues ? valueCallsMax : callsMax),
-    body.length / sumCharsMax,
-  );
+  const calls = asksForValues && hasRange ? valueCallsMax : callsMax;
+  const part = Math.max(1 / calls, body.length / sumCharsMax);
+  return { part, needsRoom: asksForValues && part < 1 / valueCallsMax };
 }
 
 export function callAfter([path, body, context]: BatchedCall, elapsedMs: number): BatchedCall {
@@ -106,10 +126,20 @@ export class CallBatches {
   readonly #loads = new Map<string, Load>();
   readonly #mayShare: boolean;
   #unsupportedUntilMs = 0;
+  #burstCalls = 0;
+  #calledMs = 0;
 
   /** @param mayShare false: a batch has the calls of only one request */
   constructor(mayShare = true) {
     this.#mayShare = mayShare;
+  }
+
+  /** Counts a call. @returns whether so many came just before it that it should not go alone */
+  isInBurst(hasPeers: boolean): boolean {
+    const nowMs = Date.now();
+    if (nowMs - this.#calledMs > batchLimits.burstGapMs) this.#burstCalls = 0;
+    this.#calledMs = nowMs;
+    return ++this.#burstCalls > (hasPeers ? batchLimits.burstCalls : batchLimits.loneBurstCalls);
   }
 
   /**
@@ -124,7 +154,7 @@ export class CallBatches {
     send: Send,
     repeat?: Repeat,
     whenSilent?: Silent,
-    share = 1 / batchLimits.callsMax,
+    share: Share = { part: 1 / batchLimits.callsMax, needsRoom: false },
   ): Promise<Result> {
     const isShared = isKeptAlive && this.#mayShare;
     const key = isShared ? `shared ${route}` : route;
@@ -154,10 +184,10 @@ export class CallBatches {
     };
     const flush = () => this.#flush(key, batch, send);
     const result = new Promise<Result>((resolve, reject) => {
-      batch.waiting.push({ call, whenSilent, resolve, reject });
+      batch.waiting.push({ call, whenSilent, needsRoom: share.needsRoom, resolve, reject });
     });
     if (!known) this.#open.set(key, batch);
-    batch.filled += share;
+    batch.filled += share.part;
     if (batch.filled >= 1) this.#open.delete(key);
     if (!isShared) {
       void afterMicrotasks().then(flush);
@@ -205,9 +235,12 @@ export class CallBatches {
     return true;
   }
 
-  async #results({ waiting, isShared }: Batch, send: Send): Promise<readonly BatchResult[]> {
+  async #results({ waiting, isShared }: Batch, send: Send): Promise<readonly Result[]> {
     if (waiting.length === 1 || Date.now() < this.#unsupportedUntilMs) return [];
-    const batch = waiting.map(({ call }) => call);
+    const batch = waiting.map(
+      ({ call, needsRoom }): BatchedCall =>
+        needsRoom ? [IF_ROOM_PREFIX + call[0], call[1], call[2]] : call,
+    );
     const ask = async (member: MemberRpc, elapsedMs: number) => {
       try {
         return await member.batch(
@@ -224,8 +257,19 @@ export class CallBatches {
     const reply = await send(ask, waiting.some((each) => each.whenSilent) ? tellAll : undefined);
     if (reply.retry) return batch.map(() => reply);
     if (!reply.results) this.#unsupportedUntilMs = Date.now() + batchLimits.unsupportedMs;
-    return reply.results ?? [];
+    return withReturned(waiting, reply.results ?? []);
   }
+}
+
+/** A member of an earlier release returns all calls that need room, as unknown methods. */
+function withReturned(waiting: readonly Waiting[], results: readonly BatchResult[]): Result[] {
+  const isUnserved = (result: BatchResult) =>
+    result === null || ('status' in result && result.status === UNSUPPORTED.status);
+  const served = results.filter((result, i) => waiting[i]?.needsRoom && !isUnserved(result));
+  const returned = { callsMax: Math.max(served.length, batchLimits.valueCallsMax) };
+  return results.map((result, i) =>
+    waiting[i]?.needsRoom && isUnserved(result) ? returned : result,
+  );
 }
 
 async function counted<T>(load: Load | undefined, calls: number, sent: Promise<T>): Promise<T> {

@@ -2,7 +2,6 @@ import {
   type BatchedCall,
   type CallContext,
   type CallReply,
-  contextAfter,
   discardContent,
   type LateCall,
   REPEAT_PREFIX,
@@ -23,6 +22,7 @@ import {
   repetitionOf,
 } from '../../shared/api/second_attempt.ts';
 import { limits } from '../../shared/config.ts';
+import { mayWakeOthers } from '../../shared/lib/cross_request.ts';
 import { within } from '../../shared/lib/timers.ts';
 import { callAfter, type Repeat, type Send, shareOfBatch } from './call_batches.ts';
 import type { Cluster } from './cluster_members.ts';
@@ -159,12 +159,16 @@ function route(
   return readNear(cluster, to, call, (rest) => deliver(cluster, to, rest, repeat));
 }
 
-/** Sends a call, together with concurrent ones if it can. */
+/**
+ * Sends a call, together with concurrent ones if it can.
+ * @param callsMax for a call that a member has returned from a batch without room for it
+ */
 async function deliver(
   cluster: Cluster,
   to: RoutingHints,
   call: BatchedCall,
   repeat?: Repeat,
+  callsMax?: number,
 ): Promise<CallReply> {
   const { whenSilent } = to;
   const send: Send = (ask, own) => {
@@ -175,7 +179,9 @@ async function deliver(
     send((member, elapsedMs) => member.call(...callAfter(own, elapsedMs)), whenSilent);
   const alone: typeof direct =
     to.release && !to.read ? (large) => deliverLarge(cluster, to, large, direct) : direct;
-  const share = shareOfBatch(call, to.traits, to.calls?.isBusy);
+  const { batches, load, preferred, hasPeers } = cluster;
+  const isBusy = callsMax !== undefined || batches.isInBurst(hasPeers) || to.calls?.isBusy === true;
+  const share = shareOfBatch(call, to.traits, isBusy, callsMax);
   if (share === null) return alone(call);
   const way = [
     to.read,
@@ -186,22 +192,20 @@ async function deliver(
   ].join();
   const startMs = Date.now();
   const isKeptAlive = to.isKeptAlive === true;
-  const { batches, load, preferred } = cluster;
   const member = load.responsivenessOf(preferred);
-  // Calls that wait for a connection share the next free one.
-  if (to.endpoint === null && !mayPass(to)) {
+  // Calls that wait for a connection share the next free one, if they can wake together.
+  if (to.endpoint === null && !mayPass(to) && mayWakeOthers()) {
     if (to.calls?.isCrowded(member)) await to.calls.turn(to.read ? null : member, null);
     else if (to.calls?.mustShare(member)) await to.calls.gather(member);
   }
   const own = callAfter(call, Date.now() - startMs);
   const result = await batches.call(way, isKeptAlive, own, send, repeat, whenSilent, share);
   if (result && 'body' in result) return result;
-  const again = () => {
-    const [path, body, context] = call;
-    const counted = result !== undefined && { isCounted: true };
-    return alone([path, body, { ...contextAfter(context, Date.now() - startMs), ...counted }]);
-  };
+  const counted: BatchedCall = [call[0], call[1], { ...call[2], isCounted: true }];
+  const rest = () => callAfter(result === undefined ? call : counted, Date.now() - startMs);
+  const again = () => alone(rest());
   if (!result) return again();
+  if ('callsMax' in result) return deliver(cluster, to, rest(), repeat, result.callsMax);
   if (!to.read && !to.isHarmless) return lateReply(cluster, to, result);
   const first = async (silent?: () => boolean) =>
     (await lateResult(cluster, { ...to, whenSilent: silent }, result)) ?? again();

@@ -2,6 +2,7 @@ import type { Caller } from './auth/caller.ts';
 import type { RestoreStatus, RestoreStep, SnapshotReply } from './backup/restore_step.ts';
 import type { Clocks } from './clocks.ts';
 import type { ClusterReply, ClusterRequest } from './clusters/request.ts';
+import type { CommandRequest } from './command.ts';
 import type { EtcdError } from './errors/error.ts';
 import type { Freshness, Provenance } from './freshness.ts';
 import type { IdempotencyKey } from './idempotency.ts';
@@ -23,6 +24,16 @@ import type { BasicCredentials, V2Call, V2Reply } from './v2/v2_call.ts';
  */
 export const REPEAT_PREFIX = 'repeat:';
 
+/**
+ * Precedes the path of a call in a batch that the member may serve only if the reply has room for
+ * its values. A member of an earlier release, which would not check that, does not know the path.
+ */
+export const IF_ROOM_PREFIX = 'if-room:';
+
+export function withoutPrefix(path: string, prefix: string): string {
+  return path.startsWith(prefix) ? path.slice(prefix.length) : path;
+}
+
 export type BatchedCall = readonly [path: string, body: string, context: CallContext];
 
 /** A call that goes on after the reply to its batch. Only this member knows the ticket. */
@@ -31,7 +42,7 @@ export interface LateCall {
   readonly ticket: string;
 }
 
-/** Null: the member has not kept the response to a read, and the gateway must send it alone. */
+/** Null: the member had no room for the response. The call has had no effect. */
 export type BatchResult = CallReply | LateCall | null;
 
 /** What a token stands for, as determined by the member that received the request. */
@@ -83,7 +94,7 @@ export interface CallContext {
   readonly isUnchecked?: boolean;
   /** The call is the deployment's own, so the limit on the requests of clients does not apply. */
   readonly isInternal?: boolean;
-  /** The read has left a batch, in which it passed that limit. */
+  /** The call has left a batch, in which it passed that limit. */
   readonly isCounted?: boolean;
   /** Set by the member, if the request has arrived by a WebSocket. */
   readonly socketId?: number;
@@ -95,6 +106,8 @@ export interface CallContext {
   readonly mayDefer?: boolean;
   /** Set by the member for such a call, and for a lock: it has begun to wait for others. */
   readonly onKept?: () => void;
+  /** Set by the member for a call with {@link IF_ROOM_PREFIX}. False: it must not begin. */
+  readonly takeRoom?: (request: CommandRequest) => boolean;
   /** A random name for a read that may take long, by which the gateway can abandon it. */
   readonly callId?: string;
   /** Set by the member, if the door can tell that the caller no longer waits. */

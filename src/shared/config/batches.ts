@@ -11,11 +11,28 @@ export const batchLimits = {
    * sum. Five such batches fit the writes that may wait at a tenant's member.
    */
   sumCharsMax: 256 * KiB,
-  /** Its writes that ask for values. Their responses cannot be read again, and share one reply. */
+  /** Calls that follow each other so closely may be of one request, whatever the gateway knows. */
+  burstGapMs: 2,
+  /**
+   * So many calls of such a burst may go alone. That leaves connections for two batches, a probe
+   * and another member. At a lone member the rest of the burst needs only one.
+   */
+  burstCalls: 2,
+  loneBurstCalls: 5,
+  /**
+   * The values that the transactions and writes of a batch ask for. The member returns further
+   * calls unserved. Six such replies take about the memory of one large response.
+   */
+  valueBytesMax: 2_048 * KiB,
+  /** Each key counts as so large, which bounds the lookups for a batch. */
+  valueBytesMin: 2 * KiB,
+  /** So many of those calls share a batch if the member cannot look up the size of their values. */
   valueCallsMax: 2,
   /** The responses of one batch. The gateway fetches further ones by tickets. */
   replyCharsMax: 1_024 * KiB,
-  /** The responses that wait for that. A read beyond comes again, and waits for memory as usual. */
+  /** The same for those transactions and writes, whose values may be larger than expected. */
+  valueCharsMax: 8_192 * KiB,
+  /** The responses that wait for tickets. A read beyond comes again, and waits for memory. */
   keptCharsMax: 8_192 * KiB,
   /** From so many concurrent calls on, a batch waits for more. Fewer gain too little from that. */
   busyCalls: 8,

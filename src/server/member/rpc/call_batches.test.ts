@@ -32,7 +32,8 @@ describe('a batch at a member', () => {
     const stream = new ReadableStream({ cancel });
     return { ...ok(''), content: { body: stream, bytes: 1 } };
   };
-  const batches = new CallBatches(environment as never, { member: { leaderName: null }, call });
+  const member = { leaderName: null, machine: null as never };
+  const batches = new CallBatches(environment as never, { member, call });
   const fetched = async (late?: LateCall) => (await batches.late(late?.ticket ?? '')).results?.[0];
   const serve = (path: string, ...bodies: string[]) =>
     batches.serve(bodies.map((body) => [path, body, ANONYMOUS])).then(({ results }) => results);
@@ -55,6 +56,12 @@ describe('a batch at a member', () => {
     const large = 'x'.repeat(batchLimits.keptCharsMax / 2);
     const all = (await serve(GET, large, large, large)) as LateCall[];
     expect((await Promise.all(all.map(fetched))).map(Boolean)).toEqual([true, true, false]);
+  });
+
+  it('keeps all responses to writes that its reply cannot carry', async () => {
+    const large = 'x'.repeat(batchLimits.valueCharsMax);
+    const [first, ...rest] = (await serve(PUT, large, large, large)) as LateCall[];
+    expect([first, ...(await Promise.all(rest.map(fetched)))]).toEqual(Array(3).fill(ok(large)));
   });
 
   it('keeps the reply to a slow write for a while', async () => {

@@ -4,17 +4,22 @@ import {
   type CallContext,
   type CallReply,
   discardContent,
+  IF_ROOM_PREFIX,
   type LateCall,
+  withoutPrefix,
 } from '../../../shared/api/call.ts';
+import type { CommandRequest } from '../../../shared/api/command.ts';
 import { isRead } from '../../../shared/api/methods.ts';
 import { batchLimits } from '../../../shared/config/batches.ts';
 import { limits } from '../../../shared/config.ts';
 import { inBackground } from '../../../shared/lib/background.ts';
+import type { StateMachine } from '../../state/state_machine.ts';
 import type { MemberEnvironment } from '../environment.ts';
+import { BatchRoom } from './batch_room.ts';
 
 /** The part of the dispatcher that a batch needs. */
 interface Calls {
-  readonly member: { readonly leaderName: string | null };
+  readonly member: { readonly leaderName: string | null; readonly machine: StateMachine };
   call(path: string, body: string, context: CallContext): Promise<CallReply>;
 }
 
@@ -49,33 +54,54 @@ export class CallBatches {
     this.#forgetExpired();
     return new Promise((resolve) => {
       const results: (BatchResult | undefined)[] = [];
+      const room = new BatchRoom();
+      let isEnding = false;
       let open = calls.length;
       let chars = 0;
       let isOver = false;
       const end = () => {
         if (isOver) return;
         isOver = true;
-        const all = served.map(({ path, reply }, i) => results[i] ?? this.#defer(path, reply));
+        const all = served.map(({ path, reply }, i) =>
+          results[i] === undefined ? this.#defer(path, reply) : results[i],
+        );
         // The gateway tries another member only if the whole reply says so.
-        const refusals = all.filter((each): each is CallReply => 'retry' in each && each.retry);
+        const refusals = all.filter(
+          (each): each is CallReply => each !== null && 'retry' in each && each.retry,
+        );
         resolve((refusals.length === all.length && refusals[0]) || this.#replyOf(all));
       };
-      const endSoon = () => void this.#environment.setTimer(end, batchLimits.lateMs);
-      const served = calls.map(([path, body, context], i) => {
+      const endSoon = () => {
+        if (!isEnding) this.#environment.setTimer(end, batchLimits.lateMs);
+        isEnding = true;
+      };
+      const served = calls.map(([given, body, context], i) => {
+        const path = withoutPrefix(given, IF_ROOM_PREFIX);
+        const takeRoom = (request: CommandRequest) => {
+          // After the reply, the call has a ticket, and so a reply of its own.
+          if (isOver || room.admits(request, this.#dispatcher.member.machine)) return true;
+          results[i] = null;
+          return false;
+        };
         // The gateway gets the room of a large write back while that waits for read leases.
         const own = body.length < limits.largeBodyBytes ? context : { ...context, onKept: endSoon };
-        const reply = this.#dispatcher.call(path, body, own);
+        const reply = this.#dispatcher.call(
+          path,
+          body,
+          path === given ? own : { ...own, takeRoom },
+        );
         inBackground(
           reply.then((done) => {
+            const isServed = results[i] !== null;
             // A stream belongs to the request that receives it, which may be another client's.
-            if (!isOver && !(done.content?.body instanceof ReadableStream)) {
+            if (isServed && !isOver && !(done.content?.body instanceof ReadableStream)) {
               chars += charsOf(done);
+              const charsMax = isRead(path) ? batchLimits.replyCharsMax : batchLimits.valueCharsMax;
               // A read that comes again counts as within the limit on requests, so a refusal stays.
-              const mayLeave = isRead(path) && done.status === 200;
-              if (chars <= batchLimits.replyCharsMax || !mayLeave) results[i] = done;
+              if (chars <= charsMax || done.status !== 200) results[i] = done;
             }
             if (--open === 0) end();
-            else if (open === calls.length - 1) endSoon();
+            else if (isServed) endSoon();
           }),
         );
         return { path, reply };

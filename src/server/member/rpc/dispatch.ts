@@ -1,6 +1,11 @@
 import type { DescMessage, Message } from '@bufbuild/protobuf';
 import type { Caller } from '../../../shared/api/auth/caller.ts';
-import { type CallContext, type CallReply, REPEAT_PREFIX } from '../../../shared/api/call.ts';
+import {
+  type CallContext,
+  type CallReply,
+  REPEAT_PREFIX,
+  withoutPrefix,
+} from '../../../shared/api/call.ts';
 import type { CommandRequest } from '../../../shared/api/command.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { encodeError, messageTooLarge } from '../../../shared/api/errors/error_body.ts';
@@ -178,7 +183,7 @@ export class Dispatcher {
     host.active.begin();
     let call: ReturnType<Dispatcher['begin']> | undefined;
     const result = await new Promise<Body | Pieces | EtcdError | null>((resolve) => {
-      const own = path.startsWith(REPEAT_PREFIX) ? path.slice(REPEAT_PREFIX.length) : path;
+      const own = withoutPrefix(path, REPEAT_PREFIX);
       call = this.begin(JSON_CODEC, own, body, this.#watched(context), signal, (response, error) =>
         resolve(error ?? response),
       );
@@ -349,9 +354,12 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     this.#request = request;
     this.context = admitted;
     if (admitted.isInternal) this.caller = this.#dispatcher.member.caller(admitted);
-    const kind = admitted.idempotency && method.keyedAs;
-    if (kind) this.#keyed = { case: kind, value: request } as CommandRequest;
+    const command = method.keyedAs && ({ case: method.keyedAs, value: request } as CommandRequest);
+    if (admitted.idempotency) this.#keyed = command;
     if (this.#limited) throw this.#limited;
+    if (command && admitted.takeRoom?.(command) === false) {
+      return this.#finish(null, EtcdError.of('canceled'));
+    }
     if (route.start) return route.start(request as never, this);
     const serve = () => route.serve(request as never, admitted, this.signal);
     if (method.effect === 'read') this.again = serve;

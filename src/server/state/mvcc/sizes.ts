@@ -29,6 +29,11 @@ export class Sizes {
     this.#mvcc = mvcc;
   }
 
+  /** The bytes of a key with its value; 0 if it is missing. It reads through the cache. */
+  ofKey(key: Uint8Array): number {
+    return this.#mvcc.newest(key)?.payloadBytes ?? 0;
+  }
+
   /** About what the keys from this one on would take without their history. */
   live(start: Uint8Array): SizeSlice<Uint8Array> {
     const { budget } = this.#mvcc;
