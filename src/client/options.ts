@@ -53,7 +53,8 @@ export interface EtcdOptions extends FreshnessOptions {
   readonly binding?: Fetcher;
   /**
    * With a service binding: the request that your Worker serves. Reads then go to the member that
-   * is fastest from here, instead of the leader.
+   * is fastest from here, instead of the leader, and parallel calls keep a connection free for the
+   * case that a member stalls.
    */
   readonly request?: object;
   /** A named cluster of the deployment. Without a name, the deployment's own. */
