@@ -146,13 +146,14 @@ class Model {
     }
     await this.#read(['email', 'town', 'balance']);
     for (const check of this.#checks.splice(0)) check();
-    // Queries would not show a stale key.
+    // Queries would not show a stale key, or a deadline that is too late.
     const entries = this.#rows.flatMap(({ id, value }) =>
-      Object.values(PARTS).flatMap((partsOf) => (partsOf(value)[0] === undefined ? [] : id)),
+      Object.values(PARTS).flatMap((partsOf) =>
+        partsOf(value)[0] === undefined ? [] : `${id} ${value.until}`,
+      ),
     );
-    expect(Object.values(await etcd.getAll().prefix('accounts/by-')).sort()).toEqual(
-      entries.sort(),
-    );
+    const stored = await etcd.getAll().prefix('accounts/by-').withDeadlines().kvs();
+    expect(stored.map((kv) => `${kv.string()} ${kv.expiresAt}`).sort()).toEqual(entries.sort());
   }
 
   async #write(writer: number): Promise<void> {

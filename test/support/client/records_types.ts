@@ -1,6 +1,6 @@
 /** What the types of `edgetcd/records` accept and refuse. The compiler is the test. */
 import { z } from 'zod';
-import { collection, type Records } from '../../../src/client/records/index.ts';
+import { collection, type RecordPage, type Records } from '../../../src/client/records/index.ts';
 
 interface Order {
   customer: string;
@@ -71,4 +71,16 @@ export function refused(db: Records): void {
   void orders.index('tags', (order) => order.tags);
   // @ts-expect-error a stored date is text
   void orders.index('time', (order) => order.date.getTime());
+}
+
+export async function pages(db: Records, index: 'customer' | 'state'): Promise<void> {
+  let cursor: string | null = null;
+  do {
+    const page: RecordPage<{ total: number }> = await db.list(orders, {
+      index,
+      reverse: true,
+      cursor,
+    });
+    cursor = page.cursor;
+  } while (cursor);
 }
