@@ -9,6 +9,7 @@ export interface Accepted {
   /**
    * The facts of a program are its scenario, the figure as `earlier` and `later`, and at list
    * prices the ratio of the two bills, and the share that this figure adds to the earlier one.
+   * `servesMore` says that fewer calls fail in the later release.
    */
   // biome-ignore lint/suspicious/noExplicitAny: each part has facts of its own
   when(facts: Readonly<Record<string, any>>): boolean;
@@ -70,6 +71,16 @@ export const ACCEPTED: readonly Accepted[] = [
     reason:
       'A cluster sleeps in a pause of 0.3 s, which saves most views their awake time. It cannot ' +
       'know that more calls follow, so the leases that live then get rows before they end.',
+  },
+  {
+    part: 'programs',
+    against: ['32497df', '063c0e8', '9fdbef1'],
+    figures: ['requests', 'rows read', 'rows written', 'awake ms'],
+    when: ({ path, responseMs, servesMore, billRatio }) =>
+      path === 'endpoints' && responseMs >= 3_000 && servesMore && billRatio <= 10,
+    reason:
+      'With several endpoints, the earlier release cuts each read after 3 s. So its calls fail ' +
+      'before they write, and cost almost nothing.',
   },
   {
     part: 'scripts',

@@ -58,12 +58,19 @@ function findingOf(
   pairs: readonly Pair[],
 ): Finding {
   const { earlier, later } = samplesOf(pairs, figure);
+  const failed = samplesOf(pairs, 'failed calls');
   const finding: Finding = {
     subject: scenario.workload,
     figure,
     size: scenario.calls + scenario.stored / 100,
     text: report(scenario, sides, pairs),
-    facts: { ...scenario, earlier: median(earlier), later: median(later), ...costs(pairs, figure) },
+    facts: {
+      ...scenario,
+      earlier: median(earlier),
+      later: median(later),
+      servesMore: median(failed.later) < median(failed.earlier),
+      ...costs(pairs, figure),
+    },
     async shrink(isOpen) {
       const shows = async (smaller: Scenario, seeds = SEEDS) => {
         const { worse, pairs } = await judge(
