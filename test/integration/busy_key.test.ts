@@ -17,6 +17,28 @@ it.each([1, 3])('an overloaded key goes on changing, and refuses the excess (%i)
   }),
 );
 
+it.each([
+  [100, 0],
+  [10, 50],
+])('a busy client gives way to one %i ms away that computes for %i ms', (tripMs, computeMs) =>
+  run(boundSite(1), async (slow) => {
+    const job = new Etcd({ binding: await boundGateway(slow, Etcd) });
+    const other = new Etcd({ binding: await boundGateway(slow, Etcd, tripMs) });
+    let served = 0;
+    const work = async () => {
+      while (served < 4) await job.update('totals', () => 'job');
+    };
+    const visit = async () => {
+      for (; served < 4; served++) {
+        await slow.sleep(300);
+        const kv = await other.update('totals', () => slow.sleep(computeMs).then(() => 'other'));
+        expect(kv?.string()).toBe('other');
+      }
+    };
+    await Promise.all([work(), work(), work(), work(), visit()]);
+  }),
+);
+
 it('a lost transaction needs the permission for its write, and writes no row', () =>
   run(boundSite(1), async (slow) => {
     const root = slow.site.client({ binding: await boundGateway(slow, Etcd) });

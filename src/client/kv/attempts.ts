@@ -23,6 +23,7 @@ export class Attempts {
   readonly #timeoutMs: number;
   #conflicts = 0;
   #pausedMs = 0;
+  #resumedMs: number | null = null;
   /** The member's advice after the last conflict. etcd and earlier releases give none. */
   #backoff: Backoff | undefined;
   /** The time that the next write may need. The first write begins however little is left. */
@@ -43,7 +44,8 @@ export class Attempts {
     this.#requireTime(0);
     const sentMs = nowMs();
     const timeoutMs = this.#timeoutMs < 2 ** 32 ? this.#timeoutMs : 0;
-    const asking = { ...request, attempt: { pausedMs: this.#pausedMs, timeoutMs } };
+    const preparedMs = Math.max(0, Math.ceil(sentMs - (this.#resumedMs ?? sentMs)));
+    const asking = { ...request, attempt: { pausedMs: this.#pausedMs, timeoutMs, preparedMs } };
     const response = await callWithDeadlines(this.#calls, '/v3/kv/txn', asking, this.#limits);
     if (response.backoff?.isOverloaded) throw new EtcdError(Code.aborted, OVERLOADED);
     this.#backoff = response.backoff;
@@ -68,6 +70,7 @@ export class Attempts {
     this.#requireTime(pauseMs);
     this.#pausedMs = Math.ceil(pauseMs);
     await sleep(pauseMs, this.#limits.signal, this.#calls.closed);
+    this.#resumedMs = nowMs();
   }
 
   #requireTime(afterMs: number): void {

@@ -21,6 +21,8 @@ const UNREAD_TURNS_MAX = 2;
 const RIVAL_MS = 10_000;
 /** A line gives way only while its calls have this multiple of the time that they need. */
 const SPARE_TIME = 1.5;
+/** A call that has taken this long leaves no gap, so gaps cannot make a line grow without end. */
+const DELAY_MS_MAX = 3_000;
 
 /** A key as it was at a revision. */
 export interface Seen {
@@ -39,6 +41,8 @@ interface Line {
   turnMs: number;
   /** When a holder last found a change by another client. */
   rivalMs: number;
+  /** The pause that the member has asked for after the last write. */
+  gapMs: number;
   /** When a function last overstayed its turn. */
   stalledMs: number;
   /** The newest that one of them has read or written. */
@@ -64,6 +68,7 @@ export class Turn {
   readonly #line: Line;
   readonly #limits: Limits;
   readonly #closed: AbortSignal;
+  readonly #startMs = nowMs();
   /** What the function of the update has got, and when. */
   #seen: Seen = { revision: 0, kv: undefined };
   #seenMs = 0;
@@ -140,22 +145,29 @@ export class Turn {
   }
 
   /**
-   * Whether the holder should read the key although it knows it. Another client must read before it
-   * writes, so it never wins against turns that write at once. A line that grows or is short of
-   * time cannot afford the read.
+   * Another client must read before it writes, so it never wins against turns that write at once.
+   * The holder leaves the gap that the member has asked for, unless its line cannot afford that.
+   * @returns whether it should also read the key, although it knows it
    */
-  givesWay(): boolean {
+  async giveWay(): Promise<boolean> {
     const line = this.#line;
     if (line.holder?.turn !== this) return false;
-    const hasRival = nowMs() < line.rivalMs + RIVAL_MS;
+    const hasRival = line.gapMs > 0 || nowMs() < line.rivalMs + RIVAL_MS;
     if (line.unreadTurns++ < UNREAD_TURNS_MAX && !hasRival) return false;
-    const endMs = nowMs() + SPARE_TIME * line.calls * line.turnMs;
+    const { signal, deadlineMs } = this.#limits;
+    const delayMs = nowMs() + line.gapMs - this.#startMs;
+    const gapMs = delayMs < Math.min(DELAY_MS_MAX, (deadlineMs - nowMs()) / 2) ? line.gapMs : 0;
+    const endMs = nowMs() + gapMs + SPARE_TIME * line.calls * line.turnMs;
     if ([this, ...line.waiting].some((turn) => turn.#limits.deadlineMs < endMs)) return false;
     line.unreadTurns = 0;
+    // Others must not take the wait for a function that hangs.
+    this.#computesInTurn = false;
+    if (gapMs > 0) await sleep(gapMs, signal, this.#closed);
     return true;
   }
 
-  wrote(seen: Seen): void {
+  wrote(seen: Seen, gapMs: number): void {
+    this.#line.gapMs = gapMs;
     this.#hasWritten = true;
     this.#line.turnMs = nowMs() - this.#seenMs;
     this.#share(seen);
@@ -224,6 +236,7 @@ function newLine(): Line {
     joinedMs: 0,
     unreadTurns: 0,
     turnMs: 0,
+    gapMs: 0,
     rivalMs: -Infinity,
     stalledMs: -Infinity,
     newest: null,

@@ -47,6 +47,7 @@ export async function update(
   const key = space.full(name);
   const limits = calls.limits(options);
   const attempts = new Attempts(calls, limits);
+  const turn = calls.turn(key, limits);
   /** @returns null after a conflict */
   const write = async ({ kv }: Seen, value: Uint8Array | null): Promise<Seen | null> => {
     const keepsLease = kv && (kv.lease || !ensureTtl);
@@ -63,9 +64,10 @@ export async function update(
     const { createRevision = revision, version = 0 } = kv ?? {};
     const { lease = 0n } = txn.responses[1]?.responseRange?.kvs[0] ?? kv ?? {};
     const written = { key, createRevision, modRevision: revision, version: version + 1, lease };
-    return { revision, kv: value ? { ...written, value } : undefined };
+    const after = { revision, kv: value ? { ...written, value } : undefined };
+    turn.wrote(after, txn.backoff?.pauseMs ?? 0);
+    return after;
   };
-  const turn = calls.turn(key, limits);
   try {
     let seen = await turn.read(read(calls, key, limits));
     for (;;) {
@@ -75,14 +77,11 @@ export async function update(
       const value = next === null ? null : bytesOf(next);
       const newer = await turn.take();
       if (newer && newer !== 'defeated') {
-        seen = turn.givesWay() ? await turn.read(read(calls, key, limits)) : newer;
+        seen = (await turn.giveWay()) ? await turn.read(read(calls, key, limits)) : newer;
         continue;
       }
       const written = newer ? null : await write(seen, value);
-      if (written) {
-        turn.wrote(written);
-        return copyOf(written, space);
-      }
+      if (written) return copyOf(written, space);
       await attempts.pause();
       seen = await turn.read(read(calls, key, limits));
     }

@@ -112,6 +112,7 @@ export interface IncrementRequest {
 export interface Attempt {
   readonly pausedMs: number;
   readonly timeoutMs: number;
+  readonly preparedMs: number;
 }
 /** etcdserverpb.TxnResponse */
 export interface TxnResponse {
@@ -857,7 +858,7 @@ TxnRequest compare=1*@Compare success=2*@RequestOp failure=3*@RequestOp is_copy=
 Compare result=1#CompareCompareResult target=2#CompareCompareTarget key=3b version=4?n create_revision=5?n mod_revision=6?n value=7?b lease=8?i range_end=64b
 RequestOp request_range=1?@RangeRequest request_put=2?@PutRequest request_delete_range=3?@DeleteRangeRequest request_txn=4?@TxnRequest request_increment=15?@IncrementRequest
 IncrementRequest key=1b by=2?i min=3?i max=4?i ttl=5n deadline_ms=6?n ensure_ttl=7t
-Attempt paused_ms=1n timeout_ms=2n
+Attempt paused_ms=1n timeout_ms=2n prepared_ms=3n
 TxnResponse header=1?@ResponseHeader succeeded=2t responses=3*@ResponseOp backoff=1000?@Backoff
 ResponseOp response_range=1?@RangeResponse response_put=2?@PutResponse response_delete_range=3?@DeleteRangeResponse response_txn=4?@TxnResponse response_increment=15?@IncrementResponse
 IncrementResponse header=1?@ResponseHeader value=2i

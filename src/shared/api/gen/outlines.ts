@@ -21,7 +21,7 @@ export const MESSAGE_OUTLINES: Readonly<Record<string, string>> = {
   'etcdserverpb.ResponseOp': '1:response_range:etcdserverpb.RangeResponse:response 2:response_put:etcdserverpb.PutResponse:response 3:response_delete_range:etcdserverpb.DeleteRangeResponse:response 4:response_txn:etcdserverpb.TxnResponse:response 15:response_increment:etcdserverpb.IncrementResponse:response',
   'etcdserverpb.Compare': '1:result:etcdserverpb.Compare.CompareResult 2:target:etcdserverpb.Compare.CompareTarget 3:key:bytes 4:version:int64:targetUnion 5:create_revision:int64:targetUnion 6:mod_revision:int64:targetUnion 7:value:bytes:targetUnion 8:lease:int64:targetUnion 64:range_end:bytes',
   'etcdserverpb.TxnRequest': '1:compare:etcdserverpb.Compare:repeated 2:success:etcdserverpb.RequestOp:repeated 3:failure:etcdserverpb.RequestOp:repeated 1000:is_copy:bool 1001:attempt:etcdserverpb.Attempt',
-  'etcdserverpb.Attempt': '1:paused_ms:uint32 2:timeout_ms:uint32',
+  'etcdserverpb.Attempt': '1:paused_ms:uint32 2:timeout_ms:uint32 3:prepared_ms:uint32',
   'etcdserverpb.TxnResponse': '1:header:etcdserverpb.ResponseHeader 2:succeeded:bool 3:responses:etcdserverpb.ResponseOp:repeated 1000:backoff:etcdserverpb.Backoff',
   'etcdserverpb.Backoff': '1:pause_ms:uint32 2:is_overloaded:bool',
   'etcdserverpb.CompactionRequest': '1:revision:int64 2:physical:bool',

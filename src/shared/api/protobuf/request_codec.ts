@@ -29,7 +29,7 @@ const PUT = {
 const RANGE = { key: 10, rangeEnd: 18, limit: 24, revision: 32, serializable: 56, keysOnly: 64 };
 const DELETE = { key: 10, rangeEnd: 18, prevKv: 24 };
 const TXN = { compare: 10, success: 18, failure: 26, attempt: 8_010 };
-const ATTEMPT = { pausedMs: 8, timeoutMs: 16 };
+const ATTEMPT = { pausedMs: 8, timeoutMs: 16, preparedMs: 24 };
 const OP = { range: 10, put: 18, deleteRange: 26 };
 const COMPARE = {
   result: 8,
@@ -140,13 +140,19 @@ export function decodeTxn(reader: WireReader): TxnRequest | null {
 }
 
 function decodeAttempt(reader: WireReader): Attempt | null {
-  const attempt: Attempt = { $typeName: 'etcdserverpb.Attempt', pausedMs: 0, timeoutMs: 0 };
+  const attempt: Attempt = {
+    $typeName: 'etcdserverpb.Attempt',
+    pausedMs: 0,
+    timeoutMs: 0,
+    preparedMs: 0,
+  };
   while (!reader.done) {
     const tag = reader.bytes[reader.offset++];
     const value = reader.varint();
     if (value < 0 || value > MAX_INT32) return null;
     if (tag === ATTEMPT.pausedMs) attempt.pausedMs = value;
     else if (tag === ATTEMPT.timeoutMs) attempt.timeoutMs = value;
+    else if (tag === ATTEMPT.preparedMs) attempt.preparedMs = value;
     else return null;
   }
   return attempt;

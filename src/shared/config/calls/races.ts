@@ -24,4 +24,8 @@ export const raceLimits = {
   waiterPatience: 2,
   /** A backlog of this share of the timeout is always allowed. Without one the key would idle. */
   backlogMin: 0.1,
+  /** Winners leave a gap of this multiple of the time in which a loser reads and computes. */
+  gapFactor: 1.5,
+  /** They leave none for a loser that needs more, because a client's turn lasts only a second. */
+  gapMsMax: 750,
 } as const;

@@ -16,6 +16,8 @@ interface Crowd extends Current {
   refused: number;
   /** The callers that pause. Each counts with the share of a window that its pause has taken. */
   waiters: number;
+  /** The time without a write that a loser needs, and until when it will have tried again. */
+  gap: { readonly ms: number; readonly untilMs: number } | undefined;
 }
 
 /**
@@ -34,6 +36,7 @@ export class KeyCrowds {
     const crowd = this.#crowdAt(key, current ?? MISSING, nowMs);
     if (attempt.pausedMs === 0) crowd.newcomers++;
     crowd.waiters += Math.min(1, attempt.pausedMs / windowMs);
+    noteGap(crowd, attempt);
     // A large burst would fill the member before its callers have reported any long pause.
     const expected = crowd.waiters + Math.max(0, crowd.newcomers - crowd.changes - smallBurst);
     const pauseMs = Math.min(windowMs, (windowMs * expected) / paceOf(crowd) / retriesPerChange);
@@ -41,9 +44,27 @@ export class KeyCrowds {
     return { $typeName: 'etcdserverpb.Backoff', pauseMs: Math.floor(pauseMs), isOverloaded };
   }
 
+  /** A winner that writes again at once would starve a slower caller. */
+  won(key: string, { pausedMs }: Attempt, nowMs: number): Backoff | undefined {
+    const crowd = this.#crowds.get(key);
+    // The winner is probably that caller. Any other one asks again with its next loss.
+    if (crowd && pausedMs > 0) crowd.gap = undefined;
+    if (!crowd?.gap || nowMs > crowd.gap.untilMs) return undefined;
+    return { $typeName: 'etcdserverpb.Backoff', pauseMs: crowd.gap.ms, isOverloaded: false };
+  }
+
   #crowdAt(key: string, { version, modRevision }: Current, atMs: number): Crowd {
     const last = this.#crowds.get(key);
-    const crowd = { atMs, version, modRevision, changes: 0, newcomers: 0, refused: 0, waiters: 0 };
+    const crowd = {
+      atMs,
+      version,
+      modRevision,
+      changes: 0,
+      newcomers: 0,
+      refused: 0,
+      waiters: 0,
+      gap: last?.gap,
+    };
     if (last) {
       const kept = Math.exp((last.atMs - atMs) / raceLimits.windowMs);
       for (const count of ['changes', 'newcomers', 'refused', 'waiters'] as const) {
@@ -56,6 +77,12 @@ export class KeyCrowds {
     this.#crowds.set(key, crowd, key.length);
     return crowd;
   }
+}
+
+function noteGap(crowd: Crowd, { preparedMs }: Attempt): void {
+  const ms = Math.ceil(raceLimits.gapFactor * preparedMs);
+  if (ms === 0 || ms > raceLimits.gapMsMax) return;
+  crowd.gap = { ms, untilMs: crowd.atMs + raceLimits.windowMs + ms };
 }
 
 /** The changes in a window, with the one that is on its way. */

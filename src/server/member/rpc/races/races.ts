@@ -59,9 +59,7 @@ export class Races {
       startMs: this.#member.environment.nowMs(),
       done: (outcome) => {
         const response = outcome.result?.response as TxnResponse | undefined;
-        if (attempt && response?.succeeded === false) {
-          response.backoff = this.#backoff(value, attempt);
-        }
+        if (attempt && response) response.backoff = this.#backoff(value, attempt, response);
         ended(outcome);
       },
     };
@@ -134,11 +132,17 @@ export class Races {
     });
   }
 
-  #backoff({ compare: [first] }: TxnRequest, attempt: Attempt): Backoff | undefined {
+  #backoff(
+    { compare: [first] }: TxnRequest,
+    attempt: Attempt,
+    { succeeded }: TxnResponse,
+  ): Backoff | undefined {
     const { machine, environment } = this.#member;
     if (!first || machine.isTorn) return undefined;
+    const [key, nowMs] = [mapKey(first.key), environment.nowMs()];
+    if (succeeded) return this.#crowds.won(key, attempt, nowMs);
     const current = machine.reads.summary(first.key);
-    return this.#crowds.lost(mapKey(first.key), current, attempt, environment.nowMs());
+    return this.#crowds.lost(key, current, attempt, nowMs);
   }
 
   #contextOf({ call, startMs }: Racer): CallContext {
