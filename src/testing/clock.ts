@@ -11,7 +11,9 @@ const real = { nowMs: performance.now.bind(performance), setTimeout, clearTimeou
 const { timeOrigin } = performance;
 const wallMs = () => Math.ceil(timeOrigin + real.nowMs());
 
-/** The real time for catching up. Callers that never pause can make a move slower than real time. */
+/**
+ * The real time for catching up. Callers that never pause can make a move slower than real time.
+ */
 const CATCH_UP_MS_MAX = 1_000;
 
 /** The longest delay of a real timer. */
@@ -120,8 +122,8 @@ export class ClusterClock implements Clock {
   }
 
   /**
-   * Makes up for the real time during which the clock has stood still. It moves from timer to timer,
-   * because one long jump would end leases and start an election.
+   * Makes up for the real time during which the clock has stood still. It moves from timer to
+   * timer, because one long jump would end leases and start an election.
    */
   catchUp(): Promise<void> {
     const startMs = wallMs();

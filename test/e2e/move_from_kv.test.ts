@@ -21,6 +21,7 @@ import { launchMiniflare, redeploy } from '../support/miniflare.ts';
 /** Follows docs/guide/move-from-kv.md with Miniflare's KV. `KV_KEYS=20000` moves a large app. */
 
 const KEYS = Number(process.env['KV_KEYS'] ?? 250);
+const TIMEOUT_MS = 120_000 + KEYS * 300;
 const COPY_TOKEN = 'the-secret-of-the-copy';
 const page = read('docs/guide/move-from-kv.md');
 const project = mkdtempSync(join(tmpdir(), 'edgetcd-move-'));
@@ -96,7 +97,7 @@ async function dump(cursor = ''): Promise<Listed['keys']> {
 }
 
 let steps = 0;
-/** The way to the Worker. It loses the response of some steps, and restarts the Worker in others. */
+/** The way to the Worker. It loses the response of some steps, and redeploys during others. */
 const network = createServer(async (request, response) => {
   const body = await text(request);
   const turn = JSON.parse(body).dryRun ? 0 : ++steps % 50;
@@ -155,10 +156,10 @@ afterAll(async () => {
   network.close();
   await miniflare?.dispose();
   rmSync(project, { recursive: true });
-});
+}, TIMEOUT_MS);
 
 it('moves an app to edgetcd and back, with interruptions', {
-  timeout: 120_000 + KEYS * 300,
+  timeout: TIMEOUT_MS,
 }, async () => {
   await deploy('old', { COPY_TOKEN });
   expect((await post('/edgetcd/copy', '{}', 'wrong')).status).toBe(403);
