@@ -9,16 +9,39 @@ const page = read('docs/guide/better-auth.md');
 /** The version that the page names. */
 export const BETTER_AUTH = `better-auth@${/Better Auth (\d+\.\d+\.\d+)/.exec(page)?.[1]}`;
 
-/** The page's Worker, with a route for its migration and one that lists the keys. */
+/** The page's Worker, with routes that migrate, extend a session and list the keys. */
 function source(): string {
   const [worker, migration] = blocksOf(page).filter(({ language }) => language === 'ts');
   const routes = `
     if (pathname === '/migrate') { ${migration?.code}; return new Response(); }
+    if (pathname === '/extend') {
+      // The user signs out between the library's read of the session and its write.
+      const { internalAdapter, options: { secondaryStorage: storage } } = await auth.$context;
+      const [{ token, signsOut }, { set }] = [await request.json(), storage];
+      storage.set = async (...args) => {
+        if (signsOut && args[0] === token) await auth.api.signOut({ headers: request.headers });
+        return set(...args);
+      };
+      await internalAdapter.updateSession(token, { userAgent: 'extended' });
+      return new Response(await storage.get(token));
+    }
     if (pathname === '/keys') {
       const etcd = new Etcd({ binding: gateway.binding(env, { role: 'root' }) });
       return Response.json(await etcd.getAll().withDeadlines().kvs());
     }`;
   return worker?.code.replace(/const auth = authOf.*/, (line) => line + routes) ?? '';
+}
+
+type Reply = { status: number; text: string; cookie: string };
+
+async function checkExtension(
+  send: (path: string, cookie: string, body?: object) => Promise<Reply>,
+  { cookie, text }: Reply,
+): Promise<void> {
+  const { token } = JSON.parse(text);
+  expect((await send('/extend', cookie, { token })).text).toContain('extended');
+  await send('/extend', cookie, { token, signsOut: true });
+  expect(await send('/', cookie)).toMatchObject({ status: 401 });
 }
 
 /**
@@ -69,6 +92,8 @@ export async function checkBetterAuth(project: string): Promise<void> {
     expect(await send('/', second.cookie)).toMatchObject({ text: 'hello Ann' });
     await send('/api/auth/revoke-session', first.cookie, { token: JSON.parse(second.text).token });
     expect(await send('/', second.cookie)).toMatchObject({ status: 401 });
+
+    await checkExtension(send, await send('/api/auth/sign-in/email', '', ann));
 
     const token = JSON.parse((await send('/api/auth/one-time-token/generate', first.cookie)).text);
     const redeem = () => send('/api/auth/one-time-token/verify', '', token);
