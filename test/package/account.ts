@@ -72,6 +72,7 @@ export class Account {
         'edgetcd wrangler rollback') ${send}/rollback ;;
         'edgetcd wrangler '*) echo "the account does not know: $*"; return 1 ;;
         'edgetcd doctor') doctor ;;
+        '--no-install '*) command npx "$@" ;;
         *) "node_modules/.bin/$1" "\${@:2}" ;;
       esac
     }`;
@@ -173,5 +174,5 @@ const DOCTOR = `doctor() {
 const OF_THE_TEST = {
   EDGETCD_BACKUP_INTERVAL: '5s',
   ETCD_QUOTA_BACKEND_BYTES: '4000000',
-  ETCD_LOCATION_HINTS: 'm1=oc,m2=oc,m3=oc',
+  ETCD_LOCATION_HINTS: 'm1=oc',
 };

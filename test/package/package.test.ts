@@ -65,7 +65,6 @@ const RESOLUTIONS = [
 
 let tarball = '';
 beforeAll(() => {
-  // Where the quick start expects it.
   const checkout = join(workshop, 'edgetcd');
   mkdirSync(checkout);
   // `.ci/run` packs it once, because other suites read dist meanwhile.
@@ -257,12 +256,20 @@ describe('edgetcd/records', () => {
   it.skipIf(withoutEtcd)('runs against etcd', () => checkRecordsOnEtcd(project));
 });
 
-/** Replaces the tarball with one of another build. @returns the id of that build */
-function packNextBuild(id: string): string {
-  const directory = mkdtempSync(join(workshop, 'next-'));
+const COMMIT = 'git add -A; git -c user.name=owner -c user.email=owner@example.com commit -qm next';
+const GIT_URL = 'https://git.example/edgetcd.git';
+const repository = join(workshop, 'package');
+
+/** Stands in for that URL. It has the built package, because the tests above cover the build. */
+function publish(): void {
+  const unpack = 'tar xzf "$0"; cd package; npm pkg delete scripts devDependencies';
+  run(workshop, 'sh', '-ec', `${unpack}; git init -q; ${COMMIT}`, tarball);
+}
+
+/** Commits another build to the repository. @returns the id of that build */
+function publishNextBuild(id: string): string {
   const next = [...id].reverse().join('');
-  const script = `tar xzf "$0" && grep -rl ${id} package | xargs sed -i s/${id}/${next}/g && tar czf "$0" package`;
-  run(directory, 'sh', '-ec', script, tarball);
+  run(repository, 'sh', '-ec', `git grep -l ${id} | xargs sed -i s/${id}/${next}/g; ${COMMIT}`);
   return next;
 }
 
@@ -272,16 +279,23 @@ describe("the quick start's user", () => {
   let source = '';
   beforeAll(async () => {
     mkdirSync(project);
+    publish();
     const account = new Account(project, await freeFirstPort());
     owner = new Owner(project, account, withoutNpm(process.env));
   });
   afterAll(() => owner.account.close());
 
+  it('runs no npx after a failed install', () => {
+    const [first] = blocksOf(read('docs/quick-start.md'));
+    const script = `npm() { echo failed; false; }; npx() { echo npx; }\n${first?.code}true`;
+    expect(run(project, 'bash', '-c', script)).toBe('failed\n');
+  });
+
   it('follows it as written, and its Worker serves another one in production', async () => {
     const page = 'docs/quick-start.md';
     let server: StartedProgram | undefined;
     try {
-      for (const block of blocksOf(read(page))) {
+      for (const block of blocksOf(read(page).replace(GIT_URL, `file://${repository}`))) {
         const { streams } = block.directives;
         if (block.code.includes('edgetcd deploy')) await server?.stop('SIGINT');
         if (streams === undefined) {
@@ -335,21 +349,14 @@ describe("the quick start's user", () => {
 
   it('installs it from a fresh clone of its own repository', () => {
     const clone = join(workshop, 'elsewhere', 'clone');
-    const commit = 'git -c user.name=owner -c user.email=owner@example.com commit -qm first';
-    run(
-      project,
-      'sh',
-      '-ec',
-      `git init -q; git add -A; ${commit}; git clone -q . "$0"; rm -rf .git`,
-      clone,
-    );
+    run(project, 'sh', '-ec', `git init -q; ${COMMIT}; git clone -q . "$0"; rm -rf .git`, clone);
     run(clone, 'npm', 'ci', '--no-audit', '--no-fund', '--omit=dev');
     expect(run(clone, 'npx', 'edgetcd', 'version')).toContain('API version');
   });
 
   it('goes to production as written, and upgrades the package', async () => {
     const [, id = ''] = /\+(\w{8})$/m.exec(await owner.run('npx edgetcd version')) ?? [];
-    const next = packNextBuild(id);
+    const next = publishNextBuild(id);
     let output = '';
     for (const block of blocksOf(read('docs/operation/production.md'))) {
       output += await owner.follow(block);

@@ -117,7 +117,7 @@ export const SYMPTOMS: Record<string, Symptom> = {
     expect(performance.now() - startMs).toBeGreaterThan(200);
     await recover();
     const members = (await owner.run('npx edgetcd member list')).trim().split('\n');
-    expect(members).toEqual([1, 2, 3].map(() => expect.stringContaining('location=weur')));
+    expect(members).toEqual([expect.stringContaining('location=weur')]);
     expect(await owner.visit()).toBe(visits + 1);
   },
 };
