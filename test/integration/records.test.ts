@@ -327,7 +327,7 @@ it(
 );
 
 it(
-  "a write stores its input, and indexes see the validator's output",
+  "a write stores its input with defaults, and indexes see the validator's output",
   rigged(async ({ etcd, db }) => {
     const Flag = z
       .object({ percent: z.number().default(100) })
@@ -335,8 +335,42 @@ it(
     const flags = collection('flags', Flag).unique('percent', (flag) => flag.percent);
     await db.create(flags, 'a', {});
     await expect(db.put(flags, 'a', { percent: 0 })).rejects.toThrow(EtcdValueError);
-    expect(await etcd.get('flags/id/a')).toBe('{}');
+    expect(await etcd.get('flags/id/a')).toBe('{"percent":100}');
     expect(await db.find(flags, 'percent', 100)).toEqual({ id: 'a', value: { percent: 100 } });
+  }),
+);
+
+it(
+  'a default is computed once, and a transformation is not applied twice',
+  rigged(async ({ etcd, db }) => {
+    let count = 0;
+    const serial = z.number().default(() => ++count);
+    const doubled = z
+      .number()
+      .default(1)
+      .transform((n) => 2 * n);
+    const Post = z.object({ serial, links: z.array(z.object({ serial })), doubled });
+    const posts = collection('posts', Post).index('serial', (post) => post.serial);
+    const input = { links: [{}], doubled: 3, unknown: null };
+    await db.create(posts, 'a', input);
+    await db.create(posts, 'b', { serial: 9, links: [] });
+    const defaults = { serial: 1, links: [{ serial: 2 }] };
+    expect(await etcd.get('posts/id/a').json()).toEqual({ ...input, ...defaults });
+    expect((await db.list(posts, { index: 'serial' })).records).toEqual([
+      { id: 'a', value: { ...defaults, doubled: 6 } },
+      { id: 'b', value: { serial: 9, links: [], doubled: 2 } },
+    ]);
+    const sums = collection('sums', z.string().transform(BigInt));
+    expect(await db.update(sums, 'a', () => '7')).toBe(7n);
+  }),
+);
+
+it(
+  'a write refuses bytes, which JSON would not return',
+  rigged(async ({ db }) => {
+    for (const key of [new ArrayBuffer(1), Uint8Array.of(1), Buffer.of(1)]) {
+      await expect(db.put(collection('keys'), 'a', { key })).rejects.toThrow('key is binary');
+    }
   }),
 );
 

@@ -8,6 +8,9 @@ export interface Row<T> {
   readonly value: T;
 }
 
+/** The ISO text of a stored date. Its mark tells the compiler that a query may pass a date. */
+export type DateText = string & { readonly '~date'?: never };
+
 type Missing = null | undefined;
 type Json = string | number | boolean | Missing | readonly Json[] | { [name: string]: Json };
 /** T with the type D in place of each date. */
@@ -21,9 +24,10 @@ type Dated<T, D> = T extends Json
 
 /** A list of any length, such as tags, is not a tuple of parts. */
 type Selected = Part | Missing | readonly [Part | Missing, ...(Part | Missing)[]];
+type Queried<P> = '~date' extends keyof P ? Date | string : P;
 type PartsOf<S> = [S] extends [readonly unknown[]]
-  ? { readonly [At in keyof S]: NonNullable<S[At]> }
-  : readonly [S];
+  ? { readonly [At in keyof S]: Queried<NonNullable<S[At]>> }
+  : readonly [Queried<S>];
 type Named<Name extends string, S> = Record<Name, PartsOf<NonNullable<S>>>;
 /** All parts of an index. A single one needs no brackets. */
 export type Lookup<Parts> = Parts | (Parts extends readonly [infer Only] ? Only : never);
@@ -93,7 +97,9 @@ export class Collection<T = unknown, Input = T, Indexes = unknown, Unique = unkn
 }
 
 /** Records of a type that only the compiler checks. A date comes back as its ISO text. */
-export function collection<T>(name: string): Collection<Dated<T, string>, Dated<T, Date | string>>;
+export function collection<T>(
+  name: string,
+): Collection<Dated<T, DateText>, Dated<T, Date | string>>;
 /** Records that a validator checks at each read and write. */
 export function collection<Input, T>(
   name: string,

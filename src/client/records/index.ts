@@ -1,5 +1,5 @@
 /** Typed records with indexes: `import { collection, records } from 'edgetcd/records'`. */
-export { type Collection, collection, type Row } from './collection.ts';
+export { type Collection, collection, type DateText, type Row } from './collection.ts';
 export type { Part } from './keys.ts';
 export type { ListOptions, RecordPage } from './list.ts';
 export { type Records, records } from './records.ts';

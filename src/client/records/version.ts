@@ -89,8 +89,9 @@ export async function encode(of: Definition, id: string, record: unknown): Promi
     }
   };
   const text = checked('not JSON', () => JSON.stringify(record, refuseLoss));
-  const version = await decode(of, id, text);
-  if (version.error) throw version.error;
+  const given = { ...(await decode(of, id, text)), text };
+  if (given.error) throw given.error;
+  const version = of.validator ? await withDefaults(of, id, given).catch(() => given) : given;
   const expiry = checked('no deadline', () => {
     const time = of.expiresAt?.(version.value);
     if (isMissing(time)) return 0n;
@@ -98,15 +99,40 @@ export async function encode(of: Definition, id: string, record: unknown): Promi
     if (ms > 0) return ms;
     throw new TypeError(`expiresAt is ${time}: it must be a date, or milliseconds since 1970`);
   });
-  return { ...version, text, expiry };
+  return { ...version, expiry };
 }
 
-/** JSON would silently store null or {} for these values. */
+/**
+ * Adds the fields that the validator has filled in, unless that changes its output. A default such
+ * as the present time would otherwise differ at each read, and never match its index key.
+ * @throws TypeError if the output has no JSON
+ */
+async function withDefaults(of: Definition, id: string, given: Omit<NewVersion, 'expiry'>) {
+  const output = JSON.stringify(given.value);
+  const text = JSON.stringify(filled(JSON.parse(given.text), JSON.parse(output)));
+  if (text === given.text) return given;
+  const version = await decode(of, id, text);
+  return !version.error && JSON.stringify(version.value) === output ? { ...version, text } : given;
+}
+
+const isObject = (value: unknown): value is Record<string, unknown> => value === Object(value);
+
+function filled(input: unknown, output: unknown): unknown {
+  if (!isObject(input) || !isObject(output)) return input;
+  if (Array.isArray(input)) return input.map((item, at) => filled(item, output[at]));
+  const fields = Object.entries({ ...input, ...output, ...input });
+  return Object.fromEntries(fields.map(([name, value]) => [name, filled(value, output[name])]));
+}
+
+/** JSON would silently store null or a plain object for these values. */
 function refuseLoss(this: Record<string, unknown>, name: string, value: unknown): unknown {
   const isLost =
     (typeof value === 'number' && !Number.isFinite(value)) ||
     (value === null && this[name] instanceof Date) ||
     [Promise, Map, Set].some((kind) => value instanceof kind);
+  if (ArrayBuffer.isView(this[name]) || value instanceof ArrayBuffer) {
+    throw new TypeError(`${name || 'the record'} is binary: store it as base64`);
+  }
   if (isLost) throw new TypeError(`${name || 'the record'} is ${this[name]}`);
   return value;
 }

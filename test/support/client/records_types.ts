@@ -1,6 +1,6 @@
 /** What the types of `edgetcd/records` accept and refuse. The compiler is the test. */
 import { z } from 'zod';
-import { collection, type RecordPage, type Records } from '../../../src/client/records/index.ts';
+import { collection, type Records } from '../../../src/client/records/index.ts';
 
 interface Order {
   customer: string;
@@ -34,6 +34,8 @@ export async function accepted(db: Records, order: Order): Promise<(string | und
   await db.list(orders, { index: 'customer', equal: ['a'], gt: 1, lte: 2 });
   await db.list(orders, { index: 'state', equal: [order.state] });
   await db.list(orders, { index: 'open', equal: ['2026', true] });
+  await db.list(orders, { index: 'open', gte: order.date, lt: '2027', prefix: '2026' });
+  await db.list(orders, { index: 'open', equal: [order.date] });
   await db.list(flags, { index: 'since', lt: new Date(), prefix: '2026' });
   return [
     (await db.find(orders, 'code', 'x'))?.value.date,
@@ -61,6 +63,8 @@ export function refused(db: Records): void {
   void db.list(orders, { index: 'customer', equal: [1] });
   // @ts-expect-error the bound is for the customer
   void db.list(orders, { index: 'customer', gt: 1 });
+  // @ts-expect-error a customer is no date
+  void db.list(orders, { index: 'customer', gt: new Date() });
   // @ts-expect-error a number has no prefix
   void db.list(orders, { index: 'customer', equal: ['a'], prefix: '1' });
   // @ts-expect-error no part is left
@@ -74,13 +78,9 @@ export function refused(db: Records): void {
 }
 
 export async function pages(db: Records, index: 'customer' | 'state'): Promise<void> {
-  let cursor: string | null = null;
+  let cursor: string | null | undefined;
   do {
-    const page: RecordPage<{ total: number }> = await db.list(orders, {
-      index,
-      reverse: true,
-      cursor,
-    });
+    const page = await db.list(orders, { index, reverse: true, cursor });
     cursor = page.cursor;
   } while (cursor);
 }
