@@ -7,7 +7,8 @@ const RUNNER_CONFIGURATION =
   /^(vitest|jest|playwright|cypress|ava)\.(.+\.)?(config|workspace|projects)\.|^\.mocharc/;
 const VITE_CONFIGURATION = /^vite\.config\.[cm]?[jt]s$/;
 const TEST_FILE = /(^|[._-])(test|spec)\.[cm]?[jt]sx?$/;
-const TEST_FOLDER = /^(tests?|spec|__tests__)$/;
+const TEST_FOLDER = /^(tests?|__tests__)$/;
+const SCRIPT = /\.[cm]?[jt]sx?$/;
 
 /** @param isWorker an existing Worker may be tested from the root of its workspace */
 export function hasOwnTests(directory: string, isWorker: boolean): boolean {
@@ -42,13 +43,15 @@ function configuresTests(directory: string): boolean {
   );
 }
 
-function hasTestFiles(directory: string): boolean {
+function hasTestFiles(directory: string, pattern = TEST_FILE): boolean {
   return entriesOf(directory).some((entry) => {
     const { name } = entry;
     if (name === 'node_modules' || name.startsWith('.')) return false;
-    if (!entry.isDirectory()) return TEST_FILE.test(name);
+    if (!entry.isDirectory()) return pattern.test(name);
     const folder = join(directory, name);
-    return TEST_FOLDER.test(name) ? entriesOf(folder).length > 0 : hasTestFiles(folder);
+    if (TEST_FOLDER.test(name)) return entriesOf(folder).length > 0;
+    // A folder of this name may hold only the description of an API.
+    return hasTestFiles(folder, name === 'spec' ? SCRIPT : pattern);
   });
 }
 

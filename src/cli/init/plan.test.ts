@@ -323,6 +323,7 @@ describe.each([
     ['package.json', '{ "scripts": { "test:unit": "node --test" } }'],
     ['src/deep/price.spec.tsx', ''],
     ['test/price.js', ''],
+    ['spec/shop/priceSpec.js', ''],
   ])('stay as they are with %s', (path, text) => {
     write({ ...worker, 'vite.config.js': '', [path]: text });
     expect(wholePlan().notes).toEqual([expect.stringContaining('testing.md')]);
@@ -331,8 +332,8 @@ describe.each([
     expect(nextSteps(directory).join()).not.toContain('vitest');
   });
 
-  it('are not those of its dependencies', () => {
-    write({ ...worker, 'node_modules/a/a.test.js': '', 'src/latest.js': '' });
+  it('are not those of its dependencies, nor the description of an API', () => {
+    write({ ...worker, 'node_modules/a/a.test.js': '', 'src/latest.js': '', 'spec/api.yaml': '' });
     expect(apply()[0]).toContain('test/edgetcd.test.ts');
   });
 });
