@@ -83,6 +83,16 @@ export const ACCEPTED: readonly Accepted[] = [
       'before they write, and cost almost nothing.',
   },
   {
+    part: 'programs',
+    against: ['32497df', '063c0e8', '9fdbef1'],
+    figures: ['slowest ms', 'awake ms'],
+    when: ({ workload, calls, earlier, later, billRatio }) =>
+      workload === 'token-bucket' && calls > 50 && later - earlier <= 3_500 && billRatio <= 1,
+    reason:
+      'A member spreads the retries of a large burst, so that they do not fill it. It cannot know ' +
+      'that most of them will find the bucket empty and write nothing.',
+  },
+  {
     part: 'scripts',
     against: ['32497df', '063c0e8', '9fdbef1'],
     figures: ['exit code', 'standard output'],

@@ -15,15 +15,20 @@ export const raceLimits = {
   windowMs: 1_000,
   /** So many retries for each change leave a key hardly idle. More would only be lost. */
   retriesPerChange: 4,
-  /** So many callers at once are served soonest by their own short pauses. */
-  smallBurst: 20,
+  /**
+   * So many more in a window are no load. The losers at a token bucket need them: it changes
+   * slowly, and most of them end without a write.
+   */
+  freeRetries: 60,
+  /** So many newcomers for each change are served soonest by their own short pauses. */
+  newcomersPerChange: 12,
   /**
    * A caller that already waits accepts this multiple of a newcomer's backlog. A key gets faster as
    * its crowd shrinks, so it may still serve a burst that seems somewhat too large.
    */
   waiterPatience: 2,
   /** A backlog of this share of the timeout is always allowed. Without one the key would idle. */
-  backlogMin: 0.1,
+  backlogMin: 0.15,
   /** Winners leave a gap of this multiple of the time in which a loser reads and computes. */
   gapFactor: 1.5,
   /** They leave none for a loser that needs more, because a client's turn lasts only a second. */

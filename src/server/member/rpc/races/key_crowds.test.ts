@@ -41,7 +41,7 @@ it('spreads a burst over a second, and refuses none of its first attempts', () =
 it('admits few newcomers while an overload lasts, and all soon afterwards', () => {
   const lost = crowded(300);
   const late = Array.from({ length: 500 }, (_, i) => lost(3_000 + 10 * i, 0, 10_000)).slice(-100);
-  expect(late.filter(({ isOverloaded }) => !isOverloaded).length).toBeLessThan(30);
+  expect(late.filter(({ isOverloaded }) => !isOverloaded).length).toBeLessThan(40);
   expect(lost(8_000, 0, 10_000, 'b')).toMatchObject({ isOverloaded: false, pauseMs: 0 });
   const calm = Array.from({ length: 20 }, (_, i) => lost(8_000 + 200 * i, 0, 10_000)).slice(10);
   expect(calm.some(({ isOverloaded }) => isOverloaded)).toBe(false);

@@ -32,14 +32,15 @@ export class KeyCrowds {
 
   /** Counts an attempt that has lost. */
   lost(key: string, current: Current | null, attempt: Attempt, nowMs: number): Backoff {
-    const { windowMs, smallBurst, retriesPerChange } = raceLimits;
+    const { windowMs, newcomersPerChange, retriesPerChange, freeRetries } = raceLimits;
     const crowd = this.#crowdAt(key, current ?? MISSING, nowMs);
     if (attempt.pausedMs === 0) crowd.newcomers++;
     crowd.waiters += Math.min(1, attempt.pausedMs / windowMs);
     noteGap(crowd, attempt);
     // A large burst would fill the member before its callers have reported any long pause.
-    const expected = crowd.waiters + Math.max(0, crowd.newcomers - crowd.changes - smallBurst);
-    const pauseMs = Math.min(windowMs, (windowMs * expected) / paceOf(crowd) / retriesPerChange);
+    const burst = Math.max(0, crowd.newcomers - newcomersPerChange * paceOf(crowd));
+    const retries = freeRetries + retriesPerChange * paceOf(crowd);
+    const pauseMs = Math.min(windowMs, (windowMs * (crowd.waiters + burst)) / retries);
     const isOverloaded = attempt.timeoutMs > 0 && refuses(crowd, attempt);
     return { $typeName: 'etcdserverpb.Backoff', pauseMs: Math.floor(pauseMs), isOverloaded };
   }
