@@ -93,6 +93,18 @@ export const ACCEPTED: readonly Accepted[] = [
       'that most of them will find the bucket empty and write nothing.',
   },
   {
+    part: 'programs',
+    against: ['9fdbef1'],
+    figures: ['requests'],
+    when: ({ workload, own, parallel, calls, keys, earlier, later }) =>
+      ['update', 'cart'].includes(workload) &&
+      (own === 'nothing' ? calls : parallel) > keys &&
+      later - earlier <= calls / 3,
+    reason:
+      'A client with a line of updates reads the key again in up to every third turn. That ' +
+      'leaves a gap for the updates of other clients.',
+  },
+  {
     part: 'scripts',
     against: ['32497df', '063c0e8', '9fdbef1'],
     figures: ['exit code', 'standard output'],
