@@ -43,8 +43,14 @@ export function isTied(place: Place, login: Login, projectIn: typeof projectAt):
   // Each Worker with members has a cluster of its own.
   if (home?.hasMembers && project.hasMembers) return false;
   if (home?.account && project.account && home.account !== project.account) return false;
-  if (isInRepository(place, login)) return true;
-  if (place.repository !== null) return !home?.hasMembers && shareHistory(place, project);
+  if (place.repository !== null) {
+    const isInside = isInRepository(place, login);
+    if (project.repository === place.repository) return isInside;
+    if (project.repository === null || (home?.hasMembers && !isInside)) return false;
+    // Repositories from one template share their history too, but have other Workers.
+    const there = projectIn(join(place.repository, relative(project.repository, project.folder)));
+    return there !== null && (isOwn(there, login) || isClone(there, login));
+  }
   if (home === undefined || project.repository !== null) return false;
   // Without git, only their folders and a service binding show that two Workers belong together.
   if (contains(home.folder, project.folder)) return true;
