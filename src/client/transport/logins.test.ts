@@ -49,3 +49,13 @@ it.each([
   expect(await error).toMatchObject({ code: Code.unauthenticated, message });
   expect(servers.asked.filter((it) => it === `a ${LOGIN}`)).toHaveLength(2);
 });
+
+it('a watch without the permission ends at a gateway that does not name the cause', async () => {
+  let tokens = 0;
+  const a: Serve = (path) => (path === LOGIN ? { token: `t${++tokens}` } : refusal('refused'));
+  using etcd = new Servers({ a }).open({ auth: USER, cluster: 'x' });
+  const error = failure(etcd.watch().create());
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(tokens).toBe(5);
+  expect(await error).toMatchObject({ code: Code.unauthenticated });
+});

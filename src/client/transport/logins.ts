@@ -3,11 +3,11 @@ import type { Clock } from '../clock.ts';
 import { EtcdError, isTokenInvalid } from '../error.ts';
 import type { Limits } from '../limits.ts';
 import type { Try } from '../write_once.ts';
-import type { LogIn, Tokens } from './tokens.ts';
+import { isJwt, type LogIn, type Tokens } from './tokens.ts';
 
 const LOGIN_PATH = '/v3/auth/authenticate';
 
-/** How many tokens of the caller's function may fail in a row before a watch gives up. */
+/** How many new tokens may fail in a row before a watch gives up, if none may ever work. */
 const REJECTIONS_MAX = 4;
 
 /**
@@ -65,14 +65,17 @@ export class Logins {
     const isCurrent = this.#tokens.current === token;
     if (deployment) deployment.#tokens.forget(token);
     if (!this.#tokens.forget(token)) return false;
-    if (this.#tokens.areOfFunction) {
-      // No server can tell what the function will return next.
-      const wasValid = this.#clock.nowMs() > this.#receivedMs + REJECTION_MS_MAX;
-      if (isCurrent) this.#rejections = wasValid ? 1 : this.#rejections + 1;
-      return this.#rejections <= REJECTIONS_MAX;
-    }
+    const wasValid = this.#clock.nowMs() > this.#receivedMs + REJECTION_MS_MAX;
+    if (isCurrent) this.#rejections = wasValid ? 1 : this.#rejections + 1;
+    const keepsFailing = this.#rejections > REJECTIONS_MAX;
+    // No server can tell what the function will return next.
+    if (this.#tokens.areOfFunction) return !keepsFailing;
+    const isOfDeployment = !!deployment && deployment.#tokens.openClusters;
+    // A gateway of an earlier release does not say that the permission is missing. But each change
+    // of users or roles makes a JWT stale, so its rejection proves nothing.
+    if (isOfDeployment && keepsFailing && !isJwt(token)) return false;
     // A deployment without authentication issues no token, and so admits no user to its clusters.
-    const hasNoUsers = token === null && !!deployment && deployment.#tokens.openClusters;
+    const hasNoUsers = token === null && isOfDeployment;
     // A gateway remembers its verdict on a token, so only that on a new one is certainly current.
     return !(isNew && (hasNoUsers || hasClass(error.message, 'denied')));
   }

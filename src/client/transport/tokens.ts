@@ -86,6 +86,8 @@ export class Tokens {
   }
 }
 
+export const isJwt = (token: string | null): boolean => userOf(token) !== token;
+
 /** The claims of a JWT that name its user. Any other token stands only for itself. */
 function userOf(token: string | null): string | null {
   try {
