@@ -149,6 +149,7 @@ describe('a member', () => {
 test.runIf(isLinux && isInstalled('script', '--version')).each([
   ['node -e "$RUNNER"', true],
   ['setsid -w node -e "$RUNNER"', false],
+  ['nohup node -e "$RUNNER" | cat', false],
   ['bash -c "$PIPES"', true],
   ['nohup bash -c "$PIPES" | cat', false],
   ['nohup node -e "$PROBE" | cat', false],
@@ -157,7 +158,7 @@ test.runIf(isLinux && isInstalled('script', '--version')).each([
   const env = {
     ...process.env,
     PROBE: `import('${signals}').then((it) => console.log('ends: ' + it.endsAtHangup))`,
-    RUNNER: `child_process.spawn('node', ['-e', process.env.PROBE]).stdout.pipe(process.stdout)`,
+    RUNNER: `child_process.spawn('sh', ['-c', 'node -e "$PROBE"; :']).stdout.pipe(process.stdout)`,
     PIPES: 'node -e "$PROBE" < /dev/null 2> >(cat) | cat',
   };
   const { stdout } = spawnSync('script', ['-qc', line, '/dev/null'], { env, encoding: 'utf8' });

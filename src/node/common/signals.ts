@@ -1,4 +1,12 @@
-import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
+import {
+  closeSync,
+  fstatSync,
+  openSync,
+  readFileSync,
+  readlinkSync,
+  type Stats,
+  statSync,
+} from 'node:fs';
 import { isatty } from 'node:tty';
 
 /** The streams that nohup takes from the terminal. That of macOS leaves the input. */
@@ -12,21 +20,24 @@ const streams = process.platform === 'darwin' ? [1, 2] : [0, 1, 2];
 export const endsAtHangup =
   process.platform === 'win32' ||
   streams.some((each) => isatty(each)) ||
-  (hasRunner() && isInTerminal() && !parentIgnoresHangup());
+  (hasRunner(fstatSync(1), fstatSync(2)) && isInTerminal() && !isUnderNohup(process.ppid));
 
 /**
  * Whether a program such as concurrently reads the output. One in Node gives its children sockets,
  * and others a pipe for each output. nohup leaves a file, or one pipe for both.
  */
-function hasRunner(): boolean {
-  const [out, err] = [fstatSync(1), fstatSync(2)];
+function hasRunner(out: Stats, err: Stats): boolean {
   return out.isSocket() || (out.isFIFO() && err.isFIFO() && out.ino !== err.ino);
 }
 
-/** Whether the runner itself is under nohup. Only Linux tells, in the lowest bit of a mask. */
-function parentIgnoresHangup(): boolean {
+/** The same rule for a runner, which may be in Node too. Only Linux shows its streams. */
+function isUnderNohup(pid: number): boolean {
+  const pathOf = (stream: number) => `/proc/${pid}/fd/${stream}`;
   try {
-    return /^SigIgn:.*[13579bdf]$/m.test(readFileSync(`/proc/${process.ppid}/status`, 'utf8'));
+    if (streams.some((each) => /^\/dev\/(pts|tty)/.test(readlinkSync(pathOf(each))))) return false;
+    if (!hasRunner(statSync(pathOf(1)), statSync(pathOf(2)))) return true;
+    const [, parent] = /^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? [];
+    return isUnderNohup(Number(parent));
   } catch {
     return false;
   }
