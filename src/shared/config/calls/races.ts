@@ -19,9 +19,9 @@ export const raceLimits = {
    * So many more in a window are no load. The losers at a token bucket need them: it changes
    * slowly, and most of them end without a write.
    */
-  freeRetries: 60,
+  freeRetries: 40,
   /** So many newcomers for each change are served soonest by their own short pauses. */
-  newcomersPerChange: 12,
+  newcomersPerChange: 10,
   /**
    * A caller that already waits accepts this multiple of a newcomer's backlog. A key gets faster as
    * its crowd shrinks, so it may still serve a burst that seems somewhat too large.
