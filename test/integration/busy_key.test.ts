@@ -58,3 +58,13 @@ it('a lost transaction needs the permission for its write, and writes no row', (
     expect(await lose(root)).toMatchObject({ succeeded: false });
     expect(slow.rowsWritten).toBe(before);
   }));
+
+it('a transaction loses to a deadline, and its reply has the revision of the deletion', () =>
+  run(boundSite(3), async (slow) => {
+    const etcd = slow.site.client({ binding: await boundGateway(slow, Etcd) });
+    const { revision } = await etcd.put('a', '1', { ttl: 20 });
+    await slow.sleep(20_001);
+    const txn = etcd.if('a', 'Mod', '==', revision).then(etcd.put('a').value('2'));
+    expect(await txn.commit()).toMatchObject({ succeeded: false, revision: revision + 1 });
+    expect(await etcd.get('a').string()).toBeNull();
+  }));
