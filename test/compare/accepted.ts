@@ -105,6 +105,35 @@ export const ACCEPTED: readonly Accepted[] = [
       'leaves a gap for the updates of other clients.',
   },
   {
+    part: 'programs',
+    against: ['9fdbef1'],
+    figures: ['slowest ms', 'awake ms'],
+    when: ({ workload, bystander, own, earlier, later, billRatio }) =>
+      workload === 'update' &&
+      bystander === 'same key' &&
+      own === 'nothing' &&
+      later <= 2.5 * earlier &&
+      billRatio <= 1,
+    reason: 'A busy client waits while it gives way to another one, which 0.6.0 starves.',
+  },
+  {
+    part: 'programs',
+    against: ['9fdbef1'],
+    figures: ['awake ms'],
+    when: ({ parallel, billRatio }) => parallel > 1 && billRatio <= 1,
+    reason:
+      'Parallel calls share batches and end sooner. The idle time follows the pauses of the ' +
+      'traffic, so a member may sleep later, but the whole bill is lower.',
+  },
+  {
+    part: 'programs',
+    against: ['9fdbef1'],
+    figures: ['rows read'],
+    when: ({ path, credential, fault, extraShare }) =>
+      path === 'endpoints' && credential === 'password' && fault === 'stall' && extraShare <= 0.02,
+    reason: "A login's attempts stay open through a stall, so several of them may get a token.",
+  },
+  {
     part: 'scripts',
     against: ['32497df', '063c0e8', '9fdbef1'],
     figures: ['exit code', 'standard output'],
