@@ -173,10 +173,11 @@ describe('clients with a password', () => {
   it('do not wait for the login of a request that has ended', async () => {
     const { seen, client } = isolate(new Promise(() => {}));
     // The platform ends the timers of a request, and settles none of its promises.
-    vi.spyOn(globalThis, 'setInterval').mockReturnValueOnce(0 as never);
+    const timers = vi.spyOn(globalThis, 'setInterval').mockReturnValue(0 as never);
     using ended = client();
     void codeOf(ended.get('a'));
     await vi.waitUntil(() => seen.logins === 1, POLL);
+    timers.mockRestore();
     await client().get('a');
     expect(seen.logins).toBe(2);
   });
