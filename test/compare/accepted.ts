@@ -76,11 +76,14 @@ export const ACCEPTED: readonly Accepted[] = [
     part: 'programs',
     against: ['32497df', '063c0e8', '9fdbef1'],
     figures: ['requests', 'rows read', 'rows written', 'awake ms'],
-    when: ({ path, responseMs, servesMore, billRatio }) =>
-      path === 'endpoints' && responseMs >= 3_000 && servesMore && billRatio <= 10,
+    when: ({ path, responseMs, servesMore, credential, billRatio }) =>
+      path === 'endpoints' &&
+      responseMs >= 3_000 &&
+      (servesMore || credential === 'password') &&
+      billRatio <= 10,
     reason:
-      'With several endpoints, the earlier release cuts each read after 3 s. So its calls fail ' +
-      'before they write, and cost almost nothing.',
+      'With several endpoints, the earlier release cuts each read and login after 3 s. So its ' +
+      'calls fail before they write, and cost almost nothing.',
   },
   {
     part: 'programs',
@@ -122,7 +125,7 @@ export const ACCEPTED: readonly Accepted[] = [
     figures: ['awake ms'],
     when: ({ parallel, billRatio }) => parallel > 1 && billRatio <= 1,
     reason:
-      'Parallel calls share batches and end sooner. The idle time follows the pauses of the ' +
+      'Parallel calls end sooner. The idle time follows the pauses of the ' +
       'traffic, so a member may sleep later, but the whole bill is lower.',
   },
   {
@@ -132,6 +135,16 @@ export const ACCEPTED: readonly Accepted[] = [
     when: ({ path, credential, fault, extraShare }) =>
       path === 'endpoints' && credential === 'password' && fault === 'stall' && extraShare <= 0.02,
     reason: "A login's attempts stay open through a stall, so several of them may get a token.",
+  },
+  {
+    part: 'programs',
+    against: ['9fdbef1'],
+    figures: ['rows read', 'rows written'],
+    when: ({ workload, parallel, calls, earlier, later }) =>
+      workload === 'register' && parallel > 6 && later - earlier <= 7 * calls,
+    reason:
+      'A burst of grants ends sooner, so the cluster can sleep while its leases live. In both ' +
+      'releases, each lease that lives at a sleep gets rows.',
   },
   {
     part: 'scripts',
