@@ -61,7 +61,7 @@ export class Attempts {
   async pause(): Promise<void> {
     let pauseMs = Calls.pauseMs(++this.#conflicts);
     if (this.#backoff) {
-      // Who has waited longest would otherwise get the fewest further attempts.
+      // The caller that has waited longest would otherwise get the fewest further attempts.
       const urgentMs = Math.max(LAST_PAUSE_MS, PAUSE_SHARE * (this.#limits.deadlineMs - nowMs()));
       const advisedMs = Math.min(this.#backoff.pauseMs, PAUSE_SHARE * this.#timeoutMs);
       const jitter = 0.5 + Math.random() / 2;
