@@ -2,24 +2,31 @@
 const MICROTASKS = 100;
 
 /**
+ * Cloudflare documents so many calls through service bindings for one request. A client that begins
+ * more of them apart has probably outlived its `request`, and serves other visitors.
+ */
+const STARTS_MAX = 32;
+
+/**
  * Names the Worker request of each call through a service binding. Many requests may share a
  * client, and must not wait for each other's connections. But no other request runs between two
  * microtasks. So calls that begin together get one id, and pass it on to those that follow at once
  * on their responses.
  */
 export class InvocationIds {
-  readonly #isOneRequest: boolean;
+  #startsLeft: number;
+  #requestId: string | null = null;
   #id: string | null = null;
   #microtasksLeft = 0;
 
   /** @param isOneRequest the app has said so, by the option `request` */
   constructor(isOneRequest: boolean) {
-    this.#isOneRequest = isOneRequest;
+    this.#startsLeft = isOneRequest ? STARTS_MAX : 0;
   }
 
   /** The id for a call that begins now. */
   current(): string {
-    const id = this.#id ?? crypto.randomUUID();
+    const id = this.#id ?? this.#start();
     this.resume(id);
     return id;
   }
@@ -29,7 +36,12 @@ export class InvocationIds {
     const isNew = this.#id === null;
     this.#id = id;
     this.#microtasksLeft = MICROTASKS;
-    if (isNew && !this.#isOneRequest) void this.#forget();
+    if (isNew) void this.#forget();
+  }
+
+  #start(): string {
+    if (this.#startsLeft-- <= 0 || this.#requestId === null) this.#requestId = crypto.randomUUID();
+    return this.#requestId;
   }
 
   async #forget(): Promise<void> {
