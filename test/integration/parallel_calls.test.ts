@@ -73,6 +73,15 @@ describe('parallel calls that ask for values', () => {
       expect(batches.map(({ values }) => (values[0] as unknown[]).length)).toEqual([9, 3, 3]);
       expect(await etcd.get('count').number()).toBe(18);
     }));
+
+  it('serve small values at once beside large ones', () =>
+    run({ members: 1 }, async (slow) => {
+      const kv = new EtcdKV(embedded(slow));
+      await kv.put('large', 'v'.repeat(800_000));
+      await kv.put('small', 'v');
+      const times = await all(24, (i) => timed(() => kv.get(i % 2 ? 'small' : 'large')));
+      expect(Math.max(...times.filter((_, i) => i % 2))).toBeLessThan(1.2 * Math.min(...times));
+    }));
 });
 
 describe('a request behind a service binding', () => {
@@ -100,16 +109,20 @@ describe('a request behind a service binding', () => {
     }),
   );
 
-  it('does not wait for the connections of other requests that share its client', () =>
+  it.each([
+    ['has no request', {}, 1],
+    ['still has the request of its first visitor', { request: {} }, 32],
+  ])('does not wait for other requests that share a client which %s', (_, options, visitors) =>
     run({ variables }, async (slow) => {
       await founded(slow);
       slow.gatewayMs = 300;
-      const etcd = bound(slow);
-      await etcd.put('key', 'warm');
+      const etcd = bound(slow, options);
+      for (let i = 0; i < visitors; i++) await slow.sleep(10).then(() => etcd.put('key', 'warm'));
       const aloneMs = await timed(() => update(etcd, -1));
       const times = await all(30, (i) =>
         slow.sleep(7 * i).then(() => timed(() => update(etcd, i))),
       );
       expect(Math.max(...times)).toBeLessThan(1.2 * aloneMs);
-    }));
+    }),
+  );
 });

@@ -24,6 +24,8 @@ export const batchLimits = {
    * calls unserved. Six such replies take about the memory of one large response.
    */
   valueBytesMax: 2_048 * KiB,
+  /** A call that asks for no more is never returned. A batch of those adds half to the reply. */
+  smallValueBytes: 16 * KiB,
   /** Each key counts as so large, which bounds the lookups for a batch. */
   valueBytesMin: 2 * KiB,
   /** So many of those calls share a batch if the member cannot look up the size of their values. */

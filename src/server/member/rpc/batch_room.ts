@@ -10,19 +10,24 @@ import type { StateMachine } from '../../state/state_machine.ts';
 export class BatchRoom {
   #leftBytes: number = batchLimits.valueBytesMax;
 
-  /** @returns false if the room is full. The call that fills it still gets in. */
+  /**
+   * @returns false if the room is full. The call that fills it still gets in, and so does one with
+   * small values, which may be another client's.
+   */
   admits(request: CommandRequest, machine: StateMachine): boolean {
-    if (this.#leftBytes <= 0) return false;
-    const { valueBytesMax, valueBytesMin, valueCallsMax } = batchLimits;
+    const { valueBytesMax, valueBytesMin, valueCallsMax, smallValueBytes } = batchLimits;
+    const hasRoom = this.#leftBytes > 0;
+    let bytes = 0;
     for (const key of returnedKeys(request)) {
       if (key === null || machine.isMidEntry || machine.isTorn) {
-        this.#leftBytes -= valueBytesMax / valueCallsMax;
+        bytes += valueBytesMax / valueCallsMax;
         break;
       }
-      this.#leftBytes -= Math.max(machine.sizes.ofKey(key), valueBytesMin);
-      if (this.#leftBytes <= 0) break;
+      bytes += Math.max(machine.sizes.ofKey(key, hasRoom), valueBytesMin);
+      if (bytes > Math.max(this.#leftBytes, smallValueBytes)) break;
     }
-    return true;
+    this.#leftBytes -= bytes;
+    return hasRoom || bytes <= smallValueBytes;
   }
 }
 

@@ -29,9 +29,12 @@ export class Sizes {
     this.#mvcc = mvcc;
   }
 
-  /** The bytes of a key with its value; 0 if it is missing. It reads through the cache. */
-  ofKey(key: Uint8Array): number {
-    return this.#mvcc.newest(key)?.payloadBytes ?? 0;
+  /**
+   * The bytes of a key with its value; 0 if it is missing.
+   * @param willRead the caller needs the value next, so even a large one goes into the cache
+   */
+  ofKey(key: Uint8Array, willRead: boolean): number {
+    return (willRead ? this.#mvcc.newest(key) : this.#mvcc.head(key))?.payloadBytes ?? 0;
   }
 
   /** About what the keys from this one on would take without their history. */
