@@ -43,6 +43,10 @@ export interface Share {
   readonly part: number;
   /** The member must check that the reply has room for its values. */
   readonly needsRoom: boolean;
+  /** It would go alone if its request had enough connections. */
+  readonly savesConnection?: boolean;
+  /** A transaction without writes can be sent again, like a read. */
+  readonly onlyReads?: boolean;
 }
 
 interface Waiting {
@@ -97,16 +101,16 @@ export function shareOfBatch(
   callsMax: number = batchLimits.callsMax,
 ): Share | null {
   const { bodyCharsMax, sumCharsMax, valueCallsMax } = batchLimits;
-  const { asksForValues = false, hasRange = false } = traits ?? {};
-  const method = methodOf(isBusy ? withoutPrefix(path, REPEAT_PREFIX) : path);
+  const { asksForValues = false, hasRange = false, writes = true } = traits ?? {};
+  const method = methodOf(withoutPrefix(path, REPEAT_PREFIX));
   const isSmall = body.length <= bodyCharsMax && !asksForValues;
-  const mayShare = isBusy
-    ? method?.batch || method?.keyedAs || method?.urgent
-    : method?.batch && isSmall;
-  if (!mayShare) return null;
+  const savesConnection = !(isSmall && methodOf(path)?.batch);
+  const mayShare = isBusy && (method?.batch || method?.keyedAs || method?.urgent);
+  if (savesConnection && !mayShare) return null;
   const calls = asksForValues && hasRange ? valueCallsMax : callsMax;
   const part = Math.max(1 / calls, body.length / sumCharsMax);
-  return { part, needsRoom: asksForValues && part < 1 / valueCallsMax };
+  const needsRoom = asksForValues && part < 1 / valueCallsMax;
+  return { part, needsRoom, savesConnection, onlyReads: method?.keyedAs === 'txn' && !writes };
 }
 
 export function callAfter([path, body, context]: BatchedCall, elapsedMs: number): BatchedCall {
@@ -197,7 +201,7 @@ export class CallBatches {
     if (!known) setTimeout(flush, isBusy ? batchLimits.gatherMs : 0);
     if (isBusy && batch.waiting.length >= Math.min(batch.expected, batchLimits.callsMax)) flush();
     // Under load a later request may send the batch, so the first one needs a timer too.
-    return known || isBusy ? watched(result, batch, call, flush, repeat) : result;
+    return known || isBusy ? watched(result, batch, call, share, flush, repeat) : result;
   }
 
   #loadOf(key: string, nowMs: number): Load {
@@ -265,8 +269,8 @@ export class CallBatches {
 function withReturned(waiting: readonly Waiting[], results: readonly BatchResult[]): Result[] {
   const isUnserved = (result: BatchResult) =>
     result === null || ('status' in result && result.status === UNSUPPORTED.status);
-  const served = results.filter((result, i) => waiting[i]?.needsRoom && !isUnserved(result));
-  const returned = { callsMax: Math.max(served.length, batchLimits.valueCallsMax) };
+  const fitting = results.filter((_, i) => waiting[i]?.needsRoom).findIndex(isUnserved);
+  const returned = { callsMax: Math.max(fitting, batchLimits.valueCallsMax) };
   return results.map((result, i) =>
     waiting[i]?.needsRoom && isUnserved(result) ? returned : result,
   );
@@ -296,6 +300,7 @@ async function watched(
   result: Promise<Result>,
   batch: Batch,
   [path, , { timeoutMs }]: BatchedCall,
+  { onlyReads }: Share,
   flush: () => boolean,
   repeat: Repeat | undefined,
 ): Promise<Result> {
@@ -304,7 +309,7 @@ async function watched(
   const checkMs = Math.min(batchLimits.checkMs, leftMs / 4);
   let first = result;
   const method = methodOf(path);
-  const isRepeatable = method && repetitionOf(method, ANY_REQUEST) === 'harmless';
+  const isRepeatable = onlyReads || (method && repetitionOf(method, ANY_REQUEST) === 'harmless');
   const endMs = isRepeatable ? leftMs : Math.min(leftMs, batchLimits.lostMs);
   for (let waitedMs = 0; waitedMs < endMs; waitedMs += checkMs) {
     // Beats before this point say nothing about the time that follows.

@@ -43,7 +43,7 @@ export class Invocations {
     const event = workerContext(invocation) ?? invocation.request;
     const id = 'bindingProps' in invocation ? request.headers.get(INVOCATION_HEADER) : null;
     if (id !== null) {
-      request[CALLS] = this.#bound.get(id) ?? new OpenCalls();
+      request[CALLS] = this.#bound.get(id) ?? new OpenCalls(true);
       this.#bound.set(id, request[CALLS], 0);
     } else if (event) {
       request[CALLS] = this.#calls.get(event) ?? new OpenCalls();

@@ -10,6 +10,7 @@ import { EtcdError } from '../../shared/api/errors/error.ts';
 import { encodeError } from '../../shared/api/errors/error_body.ts';
 import { batchLimits } from '../../shared/config/batches.ts';
 import { pause } from '../../shared/lib/timers.ts';
+import { traitsOf } from './body_traits.ts';
 import { Cluster } from './cluster_members.ts';
 import { settingsOf } from './gateway_config.ts';
 import { ANYWHERE } from './member_call.ts';
@@ -120,5 +121,36 @@ describe('a write in a slow batch, which a member refuses while its repeat is on
     const [, joined] = [put('sender'), put('joined')];
     await vi.advanceTimersByTimeAsync(batchLimits.lostMs);
     expect(await joined).toBe(expected);
+  });
+});
+
+// So it is for an object in blockConcurrencyWhile, which no other request can wake.
+describe('requests in a burst that never get the reply to a shared batch', () => {
+  afterEach(() => vi.useRealTimers());
+
+  it.each([
+    ['a write with a key', '/v3/kv/increment', '{}', { key: 'k', since: 0 }],
+    ["a client's repeat", '/v3/kv/increment', '{}', { key: 'k', since: 5 }],
+    ['a transaction that only reads', '/v3/kv/txn', '{"request_range":{}}', undefined],
+    ['a write that asks for a value', '/v3/kv/put', '{"prev_kv":true}', undefined],
+    ['the release of a lock', '/v3/lock/unlock', '{}', undefined],
+  ])('still complete %s', async (_, path, body, idempotency) => {
+    vi.useFakeTimers();
+    using _beats = vi.spyOn(globalThis, 'setInterval').mockReturnValue(0 as never);
+    const member: Partial<MemberRpc> = {
+      batch: async (calls, isShared) =>
+        isShared ? new Promise(() => {}) : { ...OK, results: calls.map(() => OK) },
+      call: async () => OK,
+    };
+    const settings = settingsOf({ ETCD_INITIAL_CLUSTER: 'm1=do://m1' });
+    const cluster = new Cluster({ getByName: () => member as MemberRpc }, settings);
+    const to = { ...ANYWHERE, isKeptAlive: true, traits: traitsOf(body) };
+    const served = vi.fn();
+    for (let i = 0; i < 20; i++) {
+      void callMethod(cluster, to, path, body, { ...ANONYMOUS, idempotency }).then(served);
+    }
+    await vi.advanceTimersByTimeAsync(2 * batchLimits.checkMs);
+    // One of them may be the sender.
+    expect(served.mock.calls.length).toBeGreaterThanOrEqual(19);
   });
 });

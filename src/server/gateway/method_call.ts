@@ -24,7 +24,7 @@ import {
 import { limits } from '../../shared/config.ts';
 import { mayWakeOthers } from '../../shared/lib/cross_request.ts';
 import { within } from '../../shared/lib/timers.ts';
-import { callAfter, type Repeat, type Send, shareOfBatch } from './call_batches.ts';
+import { callAfter, type Repeat, type Send, type Share, shareOfBatch } from './call_batches.ts';
 import type { Cluster } from './cluster_members.ts';
 import {
   ANYWHERE,
@@ -191,7 +191,7 @@ async function deliver(
     JSON.stringify(to.endpoint),
   ].join();
   const startMs = Date.now();
-  const isKeptAlive = to.isKeptAlive === true;
+  const isKeptAlive = mayJoinOthers(to, share, repeat);
   const member = load.responsivenessOf(preferred);
   // Calls that wait for a connection share the next free one, if they can wake together.
   if (to.endpoint === null && !mayPass(to) && mayWakeOthers()) {
@@ -215,6 +215,17 @@ async function deliver(
     second: again,
     discard: discardContent,
   });
+}
+
+/**
+ * Whether a call may join the batch of another request. That reply may never reach it, so a call
+ * that cannot be sent again saves a connection only within its own request. Behind a service
+ * binding it has no choice, because each call is a request of its own.
+ */
+function mayJoinOthers(to: RoutingHints, share: Share, repeat: Repeat | undefined): boolean {
+  if (!to.isKeptAlive) return false;
+  const isRepeatable = to.read || to.isHarmless || repeat !== undefined;
+  return isRepeatable || !share.savesConnection || to.calls?.isBound === true;
 }
 
 /** A write that waits for read leases takes the member's room, and no longer the gateway's. */
