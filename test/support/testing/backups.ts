@@ -47,11 +47,16 @@ export function throughEtcdFormat(
 }
 
 /** As `edgetcd restore --in-place`. */
-export function restore(site: Site, backup: Backup, cluster?: string): Promise<void> {
+export function restore(
+  site: Site,
+  backup: Backup,
+  cluster?: string,
+  bumpRevision = BUMP_REVISION,
+): Promise<void> {
   const silent = new Console('error', { write: () => {} });
   return sped(
     site,
-    restoreDeployment(operatorOf(site, cluster), { chunks: () => backup }, BUMP_REVISION, silent),
+    restoreDeployment(operatorOf(site, cluster), { chunks: () => backup }, bumpRevision, silent),
   );
 }
 
