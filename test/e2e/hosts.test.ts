@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { findProcess, sendSignal } from '../../src/node/supervisor/process.ts';
@@ -153,14 +154,29 @@ test.runIf(isLinux && isInstalled('script', '--version')).each([
   ['bash -c "$PIPES"', true],
   ['nohup bash -c "$PIPES" | cat', false],
   ['nohup node -e "$PROBE" | cat', false],
+  [`JOB='nohup node -e "$PROBE"' node -e "$RUNNER"`, false],
+  [`JOB='cd . && A=1 nohup node -e "$PROBE" 2>&1' node -e "$RUNNER"`, false],
+  [`SH=bash JOB='nohup node -e "$PROBE"' node -e "$RUNNER"`, false],
+  [`SH=bash JOB='JOB=$PIPES nohup node -e "$RUNNER"' node -e "$RUNNER"`, false],
+  [`JOB='exec nohup node -e "$PROBE" > $LOG 2>&1' node -e "$RUNNER"; cat $LOG; rm $LOG`, false],
+  [`JOB='nohup true & node -e "$PROBE" nohup x' node -e "$RUNNER"`, true],
+  [`node -e "$RUNNER" 'sh -c nohup other'`, true],
 ])('in a terminal, a hangup ends the command of %s: %s', (line, ends) => {
   const signals = new URL('../../src/node/common/signals.ts', import.meta.url);
-  const env = {
-    ...process.env,
-    PROBE: `import('${signals}').then((it) => console.log('ends: ' + it.endsAtHangup))`,
-    RUNNER: `child_process.spawn('sh', ['-c', 'node -e "$PROBE"; :']).stdout.pipe(process.stdout)`,
-    PIPES: 'node -e "$PROBE" < /dev/null 2> >(cat) | cat',
-  };
-  const { stdout } = spawnSync('script', ['-qc', line, '/dev/null'], { env, encoding: 'utf8' });
-  expect(stdout).toContain(`ends: ${ends}`);
+  const hasTools = isInstalled('lsof', '-v') && isInstalled('ps', '--version');
+  for (const platform of hasTools ? ['linux', 'darwin'] : ['linux']) {
+    const env = {
+      ...process.env,
+      PROBE: `Object.defineProperty(process, 'platform', { value: '${platform}' });
+        import('${signals}').then((it) => console.log('ends: ' + it.endsAtHangup))`,
+      RUNNER: `child_process.spawn(process.env.SH, ['-c', process.env.JOB])
+        .stdout.pipe(process.stdout)`,
+      LOG: join(tmpdir(), `edgetcd-hangup-${process.pid}`),
+      SH: 'sh',
+      JOB: 'node -e "$PROBE"; :',
+      PIPES: 'node -e "$PROBE" < /dev/null 2> >(cat) | cat',
+    };
+    const { stdout } = spawnSync('script', ['-qc', line, '/dev/null'], { env, encoding: 'utf8' });
+    expect(stdout, platform).toContain(`ends: ${ends}`);
+  }
 });

@@ -1,46 +1,78 @@
-import {
-  closeSync,
-  fstatSync,
-  openSync,
-  readFileSync,
-  readlinkSync,
-  type Stats,
-  statSync,
-} from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { closeSync, fstatSync, openSync, readFileSync, readlinkSync } from 'node:fs';
 import { isatty } from 'node:tty';
 
 /** The streams that nohup takes from the terminal. That of macOS leaves the input. */
 const streams = process.platform === 'darwin' ? [1, 2] : [0, 1, 2];
 
+/** bash and zsh put the program that they start into `_`. dash stays, and shows its command. */
+const NOHUP_TRACES = [
+  /(^|\s)_=(\S*\/)?nohup(\s|$)/,
+  /^\S*sh -c (.*[;&|] *)?(\w+=\S* )*(\S*\/)?nohup ([^;&\n]|>&)*(\n|$)/,
+];
+
 /**
  * Whether a hangup ends the program. nohup asks a program to ignore it, but Node resets all ignored
- * signals before any script runs. So a program counts as under nohup if neither it nor its runner
- * starts on a terminal. On Windows the signal only means that the console closes.
+ * signals before any script runs. So it ends a program that starts on a terminal, or whose runners
+ * lead to one without a trace of nohup. On Windows the signal only means that the console closes.
  */
 export const endsAtHangup =
   process.platform === 'win32' ||
   streams.some((each) => isatty(each)) ||
-  (hasRunner(fstatSync(1), fstatSync(2)) && isInTerminal() && !isUnderNohup(process.ppid));
+  (hasRunner(streams.map(ownStream)) &&
+    isInTerminal() &&
+    !showsNohup(`_=${process.env['_']}`) &&
+    !isUnderNohup(String(process.ppid)));
+
+function ownStream(stream: number): string {
+  const stats = fstatSync(stream);
+  return `${stats.isSocket() ? 'socket' : stats.isFIFO() ? 'pipe' : 'file'}:${stats.ino}`;
+}
 
 /**
  * Whether a program such as concurrently reads the output. One in Node gives its children sockets,
- * and others a pipe for each output. nohup leaves a file, or one pipe for both.
+ * and others a pipe for each output. On a terminal, nohup leaves a file, or one pipe for both.
  */
-function hasRunner(out: Stats, err: Stats): boolean {
-  return out.isSocket() || (out.isFIFO() && err.isFIFO() && out.ino !== err.ino);
+function hasRunner(files: readonly string[]): boolean {
+  const [out = '', err = ''] = files.slice(-2);
+  const arePipes = [out, err].every((each) => /^(pipe|fifo)/i.test(each));
+  return /^(socket|unix)/.test(out) || (arePipes && out !== err);
 }
 
-/** The same rule for a runner, which may be in Node too. Only Linux shows its streams. */
-function isUnderNohup(pid: number): boolean {
-  const pathOf = (stream: number) => `/proc/${pid}/fd/${stream}`;
+function showsNohup(start: string): boolean {
+  return NOHUP_TRACES.some((trace) => trace.test(start));
+}
+
+/** The same rule for a runner, which may be in Node too. */
+function isUnderNohup(pid: string): boolean {
   try {
-    if (streams.some((each) => /^\/dev\/(pts|tty)/.test(readlinkSync(pathOf(each))))) return false;
-    if (!hasRunner(statSync(pathOf(1)), statSync(pathOf(2)))) return true;
-    const [, parent] = /^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? [];
-    return isUnderNohup(Number(parent));
+    const { files, parent = '', start } = process.platform === 'linux' ? byProc(pid) : byLsof(pid);
+    if (files.some((each) => /\/dev\/(pts|tty)/.test(each))) return false;
+    return !hasRunner(files) || showsNohup(start()) || isUnderNohup(parent);
   } catch {
     return false;
   }
+}
+
+/** The streams of a process, its parent, and a line each for its command and its variables. */
+function byProc(pid: string) {
+  const read = (name: string) => readFileSync(`/proc/${pid}/${name}`, 'utf8').replaceAll('\0', ' ');
+  return {
+    files: streams.map((each) => readlinkSync(`/proc/${pid}/fd/${each}`)),
+    parent: /^PPid:\s*(\d+)/m.exec(read('status'))?.[1],
+    start: () => `${read('cmdline')}\n${read('environ')}`,
+  };
+}
+
+function byLsof(pid: string): ReturnType<typeof byProc> {
+  const ask = (program: string, ...args: string[]) =>
+    execFileSync(program, [...args, '-p', pid], { stdio: 'pipe', encoding: 'utf8' }).trim();
+  const [head = '', ...files] = ask('lsof', '-anPw', `-d${streams}`, '-FRftin').split(/\nf\d\nt/);
+  return {
+    files,
+    parent: /^R(\d+)/m.exec(head)?.[1],
+    start: () => ['ww', 'eww'].map((flags) => ask('ps', flags, '-o', 'command=')).join('\n'),
+  };
 }
 
 function isInTerminal(): boolean {
