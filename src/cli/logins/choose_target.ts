@@ -99,7 +99,8 @@ function candidatesOf(logins: readonly Login[], facts: Facts): Candidates {
     return { usable: own, rivals: logins.filter((it) => own.every((mine) => isRival(it, mine))) };
   }
   const usable = logins.filter((it) => isTied(place, it, projectIn));
-  if (usable.length > 0) return { usable, rivals: logins.filter((it) => isNear(place, it)) };
+  const isRival = (it: Login) => isNear(place, it, projectIn);
+  if (usable.length > 0) return { usable, rivals: logins.filter(isRival) };
   const home = place.projects.at(-1);
   if (home === undefined) return { usable: logins, rivals: [] };
   // A Worker without members may use any cluster, so etcd's default would be a guess too.

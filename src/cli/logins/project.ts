@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import {
@@ -20,6 +20,10 @@ export interface Project {
   readonly account?: string | undefined;
   /** Tells apart two repositories that give their Workers the same name. */
   readonly firstCommit?: string | undefined;
+  /** Where git fetches from. It stands in for the first commit, which a shallow clone lacks. */
+  readonly origin?: string | undefined;
+  /** The folders of the repository from which commits have moved its configuration. */
+  readonly formerPaths?: () => readonly string[];
   /** Tells a folder that was moved from a clone. */
   readonly inode?: number | undefined;
   /** A new folder may get the inode of a deleted one. Release 0.6.0 has not recorded this. */
@@ -29,7 +33,7 @@ export interface Project {
 }
 
 /** Where a command runs. */
-export interface Place extends Pick<Project, 'folder' | 'repository' | 'firstCommit'> {
+export interface Place extends Pick<Project, 'folder' | 'repository' | 'firstCommit' | 'origin'> {
   /** The user's home contains most projects, so a login there says nothing about any of them. */
   readonly isHome?: boolean;
   /** Those that contain the folder, from the nearest one to the first with members. */
@@ -64,7 +68,8 @@ export function projectAt(folder: string): Project | null {
   const path = paths.find(existsSync);
   if (path === undefined) return null;
   const { ino: inode, birthtimeMs: createdMs } = statSync(folder);
-  return Object.assign(folderAt(folder), { inode, createdMs }, workerIn(path));
+  const formerPaths = () => formerPathsOf(path);
+  return Object.assign(folderAt(folder), { inode, createdMs, formerPaths }, workerIn(path));
 }
 
 export function placeAt(folder: string, isHome: boolean): Place {
@@ -73,14 +78,20 @@ export function placeAt(folder: string, isHome: boolean): Place {
 
 function folderAt(folder: string): Omit<Place, 'projects'> {
   const repository = repositoryOf(folder);
-  let commit: readonly [string | undefined] | undefined;
+  // Few commands need git, which takes a while in a long history.
+  const answers: Record<string, string> = {};
+  const ask = (line: string) => (answers[line] ??= git(repository, ...line.split(' ')));
   return {
     folder,
     repository,
-    // Few commands need it, and git takes a while in a long history.
     get firstCommit() {
-      commit ??= [repository === null ? undefined : firstCommitOf(repository)];
-      return commit[0];
+      const isWhole = ask('rev-parse --is-shallow-repository') === 'false';
+      return (isWhole && ask('rev-list --max-parents=0 --first-parent HEAD')) || undefined;
+    },
+    get origin() {
+      // SSH and HTTPS name one repository, and a URL may contain a token.
+      const url = ask('config --local remote.origin.url');
+      return url.replace(/^(\w+:\/\/)?([^/]*@)?|\/?(\.git)?$/g, '').replace(':', '/') || undefined;
     },
   };
 }
@@ -122,14 +133,14 @@ function workerIn(path: string): Pick<Project, 'hasMembers' | 'worker' | 'accoun
   }
 }
 
-/** Undefined without git or a commit, and in a shallow clone, which lacks the first one. */
-function firstCommitOf(repository: string): string | undefined {
-  const git = (...args: string[]) =>
-    execFileSync('git', args, { cwd: repository, stdio: 'pipe', encoding: 'utf8' }).trim();
-  try {
-    if (git('rev-parse', '--is-shallow-repository') !== 'false') return undefined;
-    return git('rev-list', '--max-parents=0', '--first-parent', 'HEAD');
-  } catch {
-    return undefined;
-  }
+function formerPathsOf(path: string): string[] {
+  const log = git(dirname(path), 'log', '--follow', '--name-status', '--format=', '--', path);
+  // What came before a copy is the history of another Worker.
+  const renames = log.replace(/^[AC].*/ms, '').match(/(?<=^R\d+\t)[^\t]+/gm) ?? [];
+  return renames.map((each) => join(each, '..'));
+}
+
+function git(cwd: string | null, ...args: string[]): string {
+  const result = cwd === null ? null : spawnSync('git', args, { cwd, encoding: 'utf8' });
+  return result?.status === 0 ? result.stdout.trim() : '';
 }

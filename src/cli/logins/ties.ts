@@ -8,16 +8,22 @@ import { areUnrelated, isSameFolder, type Place, type Project, type projectAt } 
 export function isOwn(here: Project, { project, isGone }: Login): boolean {
   if (project === null) return false;
   if (!isGone) return project.folder === here.folder;
-  return (
-    isSameFolder(project, here) || (project.folder === here.folder && shareHistory(project, here))
-  );
+  if (isSameFolder(project, here)) return true;
+  if (project.folder === here.folder) return shareHistory(project, here);
+  // Only the Worker's files have moved down. `init` names a Worker after its folder.
+  const { folder, worker = basename(folder), repository } = project;
+  const isBelow = contains(folder, here.folder) && (!repository || repository === here.repository);
+  return isBelow && worker === here.worker && !areUnrelated(project, here);
 }
 
-/** A repository may have two Workers of one name, so the path within it counts too. */
-export function isClone(here: Project, { project }: Login): boolean {
+/** An account has one Worker of a name. A repository may have two, so the path counts there. */
+export function isClone(here: Project, { project, isGone }: Login): boolean {
   if (project?.worker === undefined || project.worker !== here.worker) return false;
-  const [path, other] = [project, here].map((it) => relative(it.repository ?? '', it.folder));
-  return path === other && project.account === here.account && shareHistory(project, here);
+  if (project.account !== here.account || areUnrelated(project, here)) return false;
+  const [path, isBeside] = [pathOf(project), project.repository === here.repository];
+  if (here.account || (isGone && isBeside && contains(here.folder, project.folder))) return true;
+  if (!shareHistory(project, here)) return false;
+  return path === pathOf(here) || ((isGone || !isBeside) && !!here.formerPaths?.().includes(path));
 }
 
 /** Whether no fact tells the projects apart. Release 0.5.0 has recorded only a folder's path. */
@@ -48,7 +54,7 @@ export function isTied(place: Place, login: Login, projectIn: typeof projectAt):
     if (project.repository === place.repository) return isInside;
     if (project.repository === null || (home?.hasMembers && !isInside)) return false;
     // Repositories from one template share their history too, but have other Workers.
-    const there = projectIn(join(place.repository, relative(project.repository, project.folder)));
+    const there = projectIn(join(place.repository, pathOf(project)));
     return there !== null && (isOwn(there, login) || isClone(there, login));
   }
   if (home === undefined || project.repository !== null) return false;
@@ -59,9 +65,15 @@ export function isTied(place: Place, login: Login, projectIn: typeof projectAt):
 }
 
 /** Whether the folder may mean this login, although it must not use it without a tie. */
-export function isNear(place: Place, login: Login): boolean {
+export function isNear(place: Place, login: Login, projectIn: typeof projectAt): boolean {
   const { project, isGone } = login;
   if (isInRepository(place, login) || place.projects.some((it) => mayBeOf(it, login))) return true;
+  // A copy of its repository has the Worker at the same path, from one of the folders around.
+  for (let root = place.folder; project?.repository && root !== dirname(root); ) {
+    const there = projectIn(join(root, pathOf(project)));
+    if (there?.repository === place.repository && mayBeOf(there, login)) return true;
+    root = dirname(root);
+  }
   if (place.repository !== null) return isGone && project?.worker === undefined;
   // Without git, any folder around a project may be the root of its monorepo.
   return project?.repository === null && !place.isHome && contains(place.folder, project.folder);
@@ -88,8 +100,12 @@ export function contains(folder: string, path: string): boolean {
 }
 
 function shareHistory(one: Place | Project, other: Project): boolean {
-  return one.firstCommit !== undefined && one.firstCommit === other.firstCommit;
+  if (one.firstCommit && other.firstCommit) return one.firstCommit === other.firstCommit;
+  if (one.repository === other.origin) return true;
+  return one.origin !== undefined && [other.origin, other.repository].includes(one.origin);
 }
+
+const pathOf = ({ repository, folder }: Project) => relative(repository ?? '', folder) || '.';
 
 function binds({ services = [] }: Project, { worker }: Project): boolean {
   return worker !== undefined && services.includes(worker);

@@ -1,0 +1,67 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { factsOf } from '../../src/cli/access.ts';
+import { chooseTarget } from '../../src/cli/logins/choose_target.ts';
+import {
+  profilesPath,
+  readProfiles,
+  withLogin,
+  writeProfiles,
+} from '../../src/cli/logins/profiles.ts';
+import { textOf } from '../owner_model/machine.ts';
+
+/** The facts that tie a login to a folder, as real folders and git give them. */
+
+const TOOLS = `
+  worker() { mkdir -p $1; printf "name = '$2'\n$3\n" > $1/wrangler.toml; }
+  store() { worker $1 api "$2\n[[durable_objects.bindings]]\nname = 'MEMBER'"; }
+  commit() { (cd $1; git init; git add .; git -c user.name=a -c user.email=a@a.test commit -m $1) }
+  mono() { store $1/store; worker $1/web web "[[services]]\nservice = 'api'"; commit $1; }
+  move() { mkdir -p $2; mv $1/wrangler.toml $2; }
+  shallow() { git clone --depth 1 "file://$PWD/$1" $2; }
+  origin() { git -C $1 config remote.origin.url $2; }`;
+
+const MONO = 'mono a, login a/store A';
+const REMOTE = 'mono a, origin a https://me:secret@git.test/a, login a/store A';
+const all = (target: string) => ({ b: target, 'b/store': target, 'b/web': target });
+
+it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
+  ['store a, commit a, login a A, move a a/db', { a: 'A', 'a/db': 'A' }],
+  ['store a, login a A, move a a/db, store b', { 'a/db': 'A', b: 'refuses: A' }],
+  ['store a/db, login a/db A, move a/db a', { a: 'A' }],
+  ['store a, commit a, login a A, move a a/db, commit a, git clone a b', { 'b/db': 'A' }],
+  ['store a, commit a, git clone a a/b, login a A, login a/b B, rm -rf a/b', { a: 'A' }],
+  ['mono a, move a/store a/db, commit a, store a/store, login a/store A', { 'a/db': 'refuses: A' }],
+  ['store a, login a A, store a/db', { 'a/db': 'refuses: A' }],
+  ['store a, commit a, login a A, move a a/db, commit a/db', { 'a/db': 'endpoints' }],
+  [`${MONO}, move a/store a/db, commit a`, { 'a/db': 'A', 'a/web': 'A' }],
+  [`${MONO}, store a/db, commit a, rm -r a/store, commit a`, { 'a/db': 'refuses: A' }],
+  [`${MONO}, shallow a b`, all('A')],
+  ['mono b, shallow b a, login a/store A', all('A')],
+  [`${MONO}, shallow a b, login . A`, all('A')],
+  [`${MONO}, shallow a b, login . B`, all('refuses: A,B')],
+  [`${MONO}, shallow a b, origin b elsewhere, login . B`, all('refuses: A,B')],
+  [`${MONO}, cp -r a b, rm -rf b/.git, login . B`, all('refuses: A,B')],
+  [`${MONO}, mono c, shallow c b`, { 'b/store': 'refuses: A', 'b/web': 'refuses: A' }],
+  [`${REMOTE}, shallow a b, origin b git@git.test:a.git, rm -rf a`, all('A')],
+  [`${REMOTE}, mono b, origin b git@git.test:a.git`, { 'b/store': 'endpoints' }],
+  [`store a "account_id = '1'", login a A, cp -r a b, store c`, { b: 'A', c: 'refuses: A' }],
+])('after %s, commands reach %j', (steps, targets) => {
+  const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'edgetcd-')));
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  const env = { HOME: cwd, PATH: process.env['PATH'] };
+  const factsIn = (folder: string) => factsOf(env, join(cwd, folder));
+  for (const step of steps.split(', ')) {
+    const [verb, folder = '', ...endpoints] = step.split(' ');
+    if (verb === 'login') {
+      const { place } = factsIn(folder);
+      writeProfiles(env, withLogin(readProfiles(env), place, 'prod', { endpoints }));
+    } else execFileSync('sh', ['-ec', `${TOOLS}\n${step}`], { cwd, env, stdio: 'pipe' });
+  }
+  const reached = Object.keys(targets).map((it) => [it, textOf(chooseTarget({}, factsIn(it)))]);
+  expect(Object.fromEntries(reached)).toEqual(targets);
+  expect(readFileSync(profilesPath(env), 'utf8')).not.toContain('secret');
+});
