@@ -24,3 +24,17 @@ it('follows real time after it has passed a distant timer', async () => {
   const fired = new Promise((resolve) => clock.after(1, () => resolve('fired')));
   expect(await fired).toBe('fired');
 });
+
+it('does not move on while the events of a burst still wait', async () => {
+  const clock = new ClusterClock();
+  onTestFinished(() => clock.close());
+  const event = (ms = 0) => new Promise<void>((resolve) => clock.after(ms, resolve));
+  const burst = async () => {
+    await event(1_000);
+    const startMs = clock.nowMs();
+    clock.after(1_000, () => {});
+    await Promise.all(Array.from({ length: 500 }, () => event().then(event).then(event)));
+    return clock.nowMs() - startMs;
+  };
+  expect(await clock.hurry(burst(), 60_000)).toBe(0);
+});

@@ -186,9 +186,13 @@ export class ClusterClock implements Clock {
 
   /** Resolves when nothing more can happen at this time, or when too much has. */
   async #settled(): Promise<void> {
-    const eventsMax = this.#events + EVENTS_PER_WAITING_MAX * (this.#pending + 5);
-    do await new Promise((resolve) => real.setImmediate(resolve));
-    while (this.#pending > 0 && this.#events < eventsMax);
+    const before = this.#events;
+    let waiting = this.#pending;
+    do {
+      await new Promise((resolve) => real.setImmediate(resolve));
+      // One event may begin a burst of others.
+      waiting = Math.max(waiting, this.#pending);
+    } while (this.#pending > 0 && this.#events - before < EVENTS_PER_WAITING_MAX * (waiting + 5));
   }
 
   #runDue(): void {
