@@ -115,17 +115,36 @@ describe('a read leaves an endpoint', () => {
     expect(await timed(etcd.get('k'))).toEqual(['no error', 5]);
   });
 
-  it('that is dead, and holds all six connections of a request', async () => {
-    let open = 0;
+  it.each([
+    [1, 20, 3],
+    [2, 4, 6],
+    [2, 20, 6],
+  ])('if %i are dead, and %i reads fill six connections', async (dead, count, seconds) => {
+    let free = 6;
+    const queue = new Set<() => void>();
+    const next = (): void => {
+      const [first = () => free++] = queue;
+      queue.delete(first);
+      first();
+    };
     const limited =
       (serve: Serve): Serve =>
       async (path, body, init) => {
-        while (open === 6) await sleep(10, init.signal);
-        open++;
-        return Promise.resolve(serve(path, body, init)).finally(() => open--);
+        if (free > 0) free--;
+        else {
+          await new Promise<void>((resolve, reject) => {
+            queue.add(resolve);
+            init.signal?.addEventListener(
+              'abort',
+              () => queue.delete(resolve) && reject(init.signal?.reason),
+            );
+          });
+        }
+        return Promise.resolve(serve(path, body, init)).finally(next);
       };
-    const etcd = new Servers({ a: limited(stopped), b: limited(well) }).open();
-    const reads = Array.from({ length: 20 }, () => etcd.get('k'));
-    expect(await timed(Promise.all(reads))).toEqual(['no error', 3]);
+    const others = dead === 1 ? { b: limited(well) } : { b: limited(stopped), c: limited(well) };
+    const etcd = new Servers({ a: limited(stopped), ...others }).open();
+    const reads = Array.from({ length: count }, () => etcd.get('k'));
+    expect(await timed(Promise.all(reads))).toEqual(['no error', seconds]);
   });
 });

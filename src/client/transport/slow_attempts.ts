@@ -22,15 +22,16 @@ export class SlowAttempts<T> {
   readonly #send: Try<T>;
   readonly #deadlineMs: number;
   readonly #kept = new Map<Endpoint, HangUp>();
-  /** How many attempts the call may still give up to free a connection. */
-  #spare: number;
+  readonly #endpoints: number;
+  /** Those at which the call has given up an attempt to free a connection. */
+  #left: Set<Endpoint> | undefined;
   #isOver = false;
 
   /** @param deadlineMs of the whole call */
   constructor(send: Try<T>, deadlineMs: number, endpoints: number) {
     this.#send = send;
     this.#deadlineMs = deadlineMs;
-    this.#spare = endpoints - 1;
+    this.#endpoints = endpoints;
   }
 
   /** Times out at the end of the share, which begins anew with each part of a response. */
@@ -95,7 +96,10 @@ export class SlowAttempts<T> {
     if (this.#isOver || this.#kept.has(endpoint)) return false;
     const { isSilent, replies } = endpoint.responsiveness;
     const isAlive = !isSilent && replies > repliesBefore;
-    return isAlive || endpoint.slowAttempts < KEPT_MAX || this.#spare-- <= 0;
+    if (isAlive || endpoint.slowAttempts < KEPT_MAX) return true;
+    // Once the call has tried them all, none is left for which it must save a connection.
+    this.#left ??= new Set();
+    return this.#left.add(endpoint).size === this.#endpoints;
   }
 
   #keep(endpoint: Endpoint, hangUp: HangUp, sent: Promise<T>): void {
