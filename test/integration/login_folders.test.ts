@@ -48,6 +48,7 @@ it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
   [`${MONO}, mono c, shallow c b`, { 'b/store': 'refuses: A', 'b/web': 'refuses: A' }],
   [`${REMOTE}, shallow a b, origin b git@git.test:a.git, rm -rf a`, all('A')],
   [`${REMOTE}, mono b, origin b git@git.test:a.git`, { 'b/store': 'endpoints' }],
+  [`store a, commit a, login a A, git clone a b, store b "account_id = '1'"`, { b: 'A' }],
   [`store a "account_id = '1'", login a A, cp -r a b, store c`, { b: 'A', c: 'refuses: A' }],
 ])('after %s, commands reach %j', (steps, targets) => {
   const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'edgetcd-')));

@@ -266,6 +266,8 @@ describe.each(Object.entries(CASES))('%s', (_, cases) => {
   });
 });
 
+const jwtOf = (username: string) => `head.${btoa(JSON.stringify({ username }))}.signature`;
+
 it.each<[Partial<Profile>, Partial<Profile>, object]>([
   [{ read_only: true }, {}, { read_only: true }],
   [{}, { read_only: true }, { read_only: true }],
@@ -273,6 +275,8 @@ it.each<[Partial<Profile>, Partial<Profile>, object]>([
   [{ user: 'root' }, { user: 'ann' }, { user: 'ann' }],
   [{ user: 'ann' }, { user: 'bob' }, { user: 'ann' }],
   [{ user: 'ann', password: 'old' }, { user: 'ann', password: 'new' }, { password: 'new' }],
+  [{ token: 'expired' }, { token: 'fresh' }, { token: 'fresh' }],
+  [{ token: jwtOf('ann') }, { token: jwtOf('root') }, { token: jwtOf('ann') }],
 ])('a folder that may borrow %j and a later %j gets %j', (first, later, profile) => {
   const machine = new Machine(FOLDERS);
   machine.do('login /home store', first);

@@ -1,3 +1,4 @@
+import { isJwt, userOf } from '../../client/transport/tokens.ts';
 import { DEFAULT_CLUSTER } from '../../shared/api/printed_command.ts';
 import type { RunningDev } from '../dev_server.ts';
 import { hasEndpoint, isSameTarget, type Login, type Logins } from './login.ts';
@@ -141,9 +142,13 @@ function agreed({ usable, rivals }: Candidates, { cluster }: Flags): Choice {
   return isAgreed ? { kind: 'login', login } : { kind: 'refusal', choices };
 }
 
-/** Only the cluster knows the rights of two users, so the first stays, with its latest password. */
+/**
+ * Only the cluster knows the rights of two users, so the first stays, with its latest password.
+ * Tokens expire, so they count as one user, unless they are JWTs that name theirs.
+ */
 function withFewestRights(logins: readonly Login[]): Login | undefined {
-  const whoIs = ({ profile }: Login) => profile.user ?? profile.token;
+  const whoIs = ({ profile }: Login) =>
+    profile.user ?? (profile.token && (isJwt(profile.token) ? userOf(profile.token) : 'a token'));
   const readers = narrow(logins, ({ profile }) => profile.read_only);
   const users = narrow(narrow(readers, whoIs), ({ profile: { user = 'root' } }) => user !== 'root');
   const [first, ...later] = users.toSorted((a, b) => a.order - b.order);

@@ -149,7 +149,7 @@ function whereOf(
   projectIn: typeof projectAt,
 ): Pick<Login, 'project' | 'isGone'> {
   if (folder === null) return { project: null, isGone: false };
-  const now = projectIn(folder);
+  const now = projectIn(folder, recorded);
   const isStill = (was: Project, is: Project) =>
     was.worker === is.worker && (isSameFolder(was, is) || !areUnrelated(was, is));
   if (now && (!recorded || isStill(recorded, now))) return { project: now, isGone: false };

@@ -62,21 +62,21 @@ interface Section {
 const MEMBER_BINDING = 'MEMBER';
 const MEMBER_CLASS = 'EtcdMember';
 
-/** The project whose configuration is in this very folder, or null. */
-export function projectAt(folder: string): Project | null {
+/** The project whose configuration is in this very folder, or null. @param was as last recorded */
+export function projectAt(folder: string, was?: Project): Project | null {
   const paths = [...CONFIGURATIONS, TYPED_CONFIGURATION].map((name) => join(folder, name));
   const path = paths.find(existsSync);
   if (path === undefined) return null;
   const { ino: inode, birthtimeMs: createdMs } = statSync(folder);
   const formerPaths = () => formerPathsOf(path);
-  return Object.assign(folderAt(folder), { inode, createdMs, formerPaths }, workerIn(path));
+  return Object.assign(folderAt(folder, was), { inode, createdMs, formerPaths }, workerIn(path));
 }
 
 export function placeAt(folder: string, isHome: boolean): Place {
   return Object.assign(folderAt(folder), { isHome, projects: projectsAround(folder) });
 }
 
-function folderAt(folder: string): Omit<Place, 'projects'> {
+function folderAt(folder: string, was?: Project): Omit<Place, 'projects'> {
   const repository = repositoryOf(folder);
   // Few commands need git, which takes a while in a long history.
   const answers: Record<string, string> = {};
@@ -85,6 +85,7 @@ function folderAt(folder: string): Omit<Place, 'projects'> {
     folder,
     repository,
     get firstCommit() {
+      if (was?.firstCommit && ask(`cat-file -t ${was.firstCommit}`)) return was.firstCommit;
       const isWhole = ask('rev-parse --is-shallow-repository') === 'false';
       return (isWhole && ask('rev-list --max-parents=0 --first-parent HEAD')) || undefined;
     },

@@ -19,9 +19,10 @@ export function isOwn(here: Project, { project, isGone }: Login): boolean {
 /** An account has one Worker of a name. A repository may have two, so the path counts there. */
 export function isClone(here: Project, { project, isGone }: Login): boolean {
   if (project?.worker === undefined || project.worker !== here.worker) return false;
-  if (project.account !== here.account || areUnrelated(project, here)) return false;
+  if (areUnrelated(project, here)) return false;
+  if (here.account && project.account) return true;
   const [path, isBeside] = [pathOf(project), project.repository === here.repository];
-  if (here.account || (isGone && isBeside && contains(here.folder, project.folder))) return true;
+  if (isGone && isBeside && contains(here.folder, project.folder)) return true;
   if (!shareHistory(project, here)) return false;
   return path === pathOf(here) || ((isGone || !isBeside) && !!here.formerPaths?.().includes(path));
 }

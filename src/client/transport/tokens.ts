@@ -89,7 +89,7 @@ export class Tokens {
 export const isJwt = (token: string | null): boolean => userOf(token) !== token;
 
 /** The claims of a JWT that name its user. Any other token stands only for itself. */
-function userOf(token: string | null): string | null {
+export function userOf(token: string | null): string | null {
   try {
     const payload = `${token?.split('.')[1]}`.replace(/-/g, '+').replace(/_/g, '/');
     const { username, role, sub } = JSON.parse(atob(payload));
