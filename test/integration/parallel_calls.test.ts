@@ -1,4 +1,4 @@
-import { afterAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Invocation } from '../../src/cli/conditions/invocation.ts';
 import { EtcdKV } from '../../src/client/adapters/kv.ts';
 import type { Etcd, EtcdOptions } from '../../src/client/index.ts';
@@ -82,6 +82,26 @@ describe('parallel calls that ask for values', () => {
       const times = await all(24, (i) => timed(() => kv.get(i % 2 ? 'small' : 'large')));
       expect(Math.max(...times.filter((_, i) => i % 2))).toBeLessThan(1.2 * Math.min(...times));
     }));
+});
+
+it('batches the calls that wait for a connection, although no request may wake another', () => {
+  vi.stubGlobal('Cloudflare', { compatibilityFlags: {} });
+  onTestFinished(() => void vi.stubGlobal('Cloudflare', { compatibilityFlags }));
+  return run({}, async (slow) => {
+    const { leader } = await founded(slow);
+    slow.gatewayMs = 80;
+    slow.forget();
+    const etcd = embedded(slow);
+    await etcd.put('key', 'warm');
+    slow.invocation = new Invocation(null, 1, 6);
+    const subrequests = vi.spyOn(slow.invocation, 'call');
+    const update = (i: number) => slow.sleep(i).then(() => etcd.update(`count/${i}`, () => 1));
+    expect(await timed(() => all(200, update))).toBeLessThan(1_000);
+    expect(subrequests.mock.calls.length).toBeLessThan(50);
+    expect(await etcd.getAll().prefix('count/').count()).toBe(200);
+    slow.stall(leader, STALL_MS);
+    expect(await timed(() => all(200, update))).toBeLessThan(8_000);
+  });
 });
 
 describe('a request behind a service binding', () => {

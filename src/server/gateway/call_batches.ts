@@ -13,6 +13,7 @@ import { isUnknownMethod } from '../../shared/api/errors/outcome.ts';
 import { methodOf } from '../../shared/api/methods.ts';
 import { ANY_REQUEST, repetitionOf } from '../../shared/api/second_attempt.ts';
 import { batchLimits } from '../../shared/config/batches.ts';
+import { silenceLimits } from '../../shared/config/calls/silence.ts';
 import { within } from '../../shared/lib/timers.ts';
 import type { BodyTraits } from './body_traits.ts';
 import { SubrequestsSpent } from './subrequests.ts';
@@ -47,6 +48,11 @@ export interface Share {
   readonly savesConnection?: boolean;
   /** A transaction without writes can be sent again, like a read. */
   readonly onlyReads?: boolean;
+  /**
+   * It has polled for a connection, and so has woken apart from the other calls that have this
+   * number. They are probably of its own request.
+   */
+  readonly pollers?: number;
 }
 
 interface Waiting {
@@ -160,14 +166,15 @@ export class CallBatches {
     whenSilent?: Silent,
     share: Share = { part: 1 / batchLimits.callsMax, needsRoom: false },
   ): Promise<Result> {
-    const isShared = isKeptAlive && this.#mayShare;
-    const key = isShared ? `shared ${route}` : route;
+    const { pollers } = share;
+    const isShared = pollers !== undefined || (isKeptAlive && this.#mayShare);
+    const key = isShared ? `shared ${pollers ?? ''} ${route}` : route;
     const nowMs = Date.now();
     const open = this.#open.get(key);
     // The platform has ended the request of an older batch. Its client may have repeated a write
     // since then, under an idempotency key that the cluster has forgotten.
     const known = open && nowMs - open.openedMs < batchLimits.checkMs ? open : null;
-    const load = isShared ? this.#loadOf(key, nowMs) : null;
+    const load = isShared && pollers === undefined ? this.#loadOf(key, nowMs) : null;
     const expected = load?.expected ?? 0;
     // Calls that come one after another would only wait for the timer.
     if (load?.open === 0 && expected === 1 && !known) {
@@ -187,8 +194,11 @@ export class CallBatches {
       beats: 0,
     };
     const flush = () => this.#flush(key, batch, send);
+    let stopPolling: (() => void) | undefined;
     const result = new Promise<Result>((resolve, reject) => {
-      batch.waiting.push({ call, whenSilent, needsRoom: share.needsRoom, resolve, reject });
+      const waiting = { call, whenSilent, needsRoom: share.needsRoom, resolve, reject };
+      if (pollers !== undefined) stopPolling = poll(waiting);
+      batch.waiting.push(waiting);
     });
     if (!known) this.#open.set(key, batch);
     batch.filled += share.part;
@@ -196,6 +206,10 @@ export class CallBatches {
     if (!isShared) {
       void afterMicrotasks().then(flush);
       return result;
+    }
+    if (stopPolling) {
+      if (!known) setTimeout(flush, silenceLimits.pollMs);
+      return watched(result, batch, call, share, flush, repeat).finally(stopPolling);
     }
     const isBusy = batch.expected >= batchLimits.busyCalls;
     if (!known) setTimeout(flush, isBusy ? batchLimits.gatherMs : 0);
@@ -263,6 +277,25 @@ export class CallBatches {
     if (!reply.results) this.#unsupportedUntilMs = Date.now() + batchLimits.unsupportedMs;
     return withReturned(waiting, reply.results ?? []);
   }
+}
+
+/**
+ * Lets the call's own timer run its callbacks, because the sender may be another request after all.
+ * @returns a function that stops the timer
+ */
+function poll(waiting: { -readonly [Name in keyof Waiting]: Waiting[Name] }): () => void {
+  const { resolve, reject, whenSilent } = waiting;
+  const due: (() => unknown)[] = [];
+  waiting.resolve = (result) => due.push(() => resolve(result));
+  waiting.reject = (error) => due.push(() => reject(error));
+  let hasActed = false;
+  const act = () => (hasActed ||= whenSilent?.() ?? true);
+  // While it returns false, the sender asks again.
+  waiting.whenSilent = whenSilent && (() => due.push(act) > 0 && hasActed);
+  const timer = setInterval(() => {
+    for (const callback of due.splice(0)) callback();
+  }, silenceLimits.pollMs);
+  return () => clearInterval(timer);
 }
 
 /** A member of an earlier release returns all calls that need room, as unknown methods. */

@@ -181,7 +181,7 @@ async function deliver(
     to.release && !to.read ? (large) => deliverLarge(cluster, to, large, direct) : direct;
   const { batches, load, preferred, hasPeers } = cluster;
   const isBusy = callsMax !== undefined || batches.isInBurst(hasPeers) || to.calls?.isBusy === true;
-  const share = shareOfBatch(call, to.traits, isBusy, callsMax);
+  let share = shareOfBatch(call, to.traits, isBusy, callsMax);
   if (share === null) return alone(call);
   const way = [
     to.read,
@@ -193,10 +193,15 @@ async function deliver(
   const startMs = Date.now();
   const isKeptAlive = mayJoinOthers(to, share, repeat);
   const member = load.responsivenessOf(preferred);
-  // Calls that wait for a connection share the next free one, if they can wake together.
-  if (to.endpoint === null && !mayPass(to) && mayWakeOthers()) {
-    if (to.calls?.isCrowded(member)) await to.calls.turn(to.read ? null : member, null);
-    else if (to.calls?.mustShare(member)) await to.calls.gather(member);
+  const { calls } = to;
+  // Calls that wait for a connection share the next free one. Those behind a service binding are
+  // requests of their own, so they can do that only where one may wake another.
+  if (calls && to.endpoint === null && !mayPass(to) && (mayWakeOthers() || !calls.isBound)) {
+    const isCrowded = calls.isCrowded(member);
+    if (isCrowded || calls.mustShare(member)) {
+      await (isCrowded ? calls.turn(to.read ? null : member, null) : calls.gather(member));
+      if (!mayWakeOthers()) share = { ...share, pollers: calls.id };
+    }
   }
   const own = callAfter(call, Date.now() - startMs);
   const result = await batches.call(way, isKeptAlive, own, send, repeat, whenSilent, share);
