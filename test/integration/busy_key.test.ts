@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { Code, Etcd } from '../../src/client/index.ts';
+import { seededPrng } from '../../src/shared/lib/prng.ts';
 import { boundGateway, boundSite, visitBusyKey } from '../support/testing/busy_key.ts';
 import { run } from '../support/testing/stalls.ts';
 
@@ -38,6 +39,24 @@ it.each([
     await Promise.all([work(), work(), work(), work(), visit()]);
   }),
 );
+
+it('a distant client that updates now and then hardly delays a busy one', () =>
+  run(boundSite(1), async (slow) => {
+    const near = new Etcd({ binding: await boundGateway(slow, Etcd, 4) });
+    const far = new Etcd({ binding: await boundGateway(slow, Etcd, 150) });
+    const prng = seededPrng(1);
+    const timesMs = (etcd: Etcd, count: number) => {
+      const update = async () => {
+        await slow.sleep(Math.round(15_000 * prng.next()));
+        const startMs = Date.now();
+        await etcd.update('totals', (kv) => (kv?.number() ?? 0) + 1);
+        return Date.now() - startMs;
+      };
+      return Promise.all(Array.from({ length: count }, update));
+    };
+    const [own] = await Promise.all([timesMs(near, 180), timesMs(far, 7)]);
+    expect(own.filter((ms) => ms > 1_000).length).toBeLessThan(own.length / 10);
+  }));
 
 it('a lost transaction needs the permission for its write, and writes no row', () =>
   run(boundSite(1), async (slow) => {

@@ -17,8 +17,11 @@ const CHECK_MS_PER_WAITER = 5;
 const LINE_MS_MAX = 60_000;
 /** After so many turns without a read, a line gives way to clients that it may not know of. */
 const UNREAD_TURNS_MAX = 2;
-/** For this long after another client has changed the key, a line gives way in each turn. */
-const RIVAL_MS = 10_000;
+/**
+ * For this long after another client has changed the key, a line gives way in each turn. A longer
+ * time would let a rare rival slow the line down for good.
+ */
+const RIVAL_MS = 500;
 /** A line gives way only while its calls have this multiple of the time that they need. */
 const SPARE_TIME = 1.5;
 /** A call that has taken this long leaves no gap, so gaps cannot make a line grow without end. */

@@ -29,8 +29,10 @@ export const raceLimits = {
   waiterPatience: 2,
   /** A backlog of this share of the timeout is always allowed. Without one the key would idle. */
   backlogMin: 0.15,
-  /** Winners leave a gap of this multiple of the time in which a loser reads and computes. */
-  gapFactor: 1.5,
-  /** They leave none for a loser that needs more, because a client's turn lasts only a second. */
+  /** A loser's next write follows its pause by this multiple of its time to read and compute. */
+  gapFactor: 2.25,
+  /** A loser's next pause is seldom more than this multiple of its last one. */
+  pauseGrowth: 3,
+  /** Winners leave only so long a gap before that write, because a client's turn lasts a second. */
   gapMsMax: 750,
 } as const;

@@ -16,8 +16,8 @@ interface Crowd extends Current {
   refused: number;
   /** The callers that pause. Each counts with the share of a window that its pause has taken. */
   waiters: number;
-  /** The time without a write that a loser needs, and until when it will have tried again. */
-  gap: { readonly ms: number; readonly untilMs: number } | undefined;
+  /** When the next write of a loser will probably have arrived. */
+  gapUntilMs: number;
 }
 
 /**
@@ -45,13 +45,14 @@ export class KeyCrowds {
     return { $typeName: 'etcdserverpb.Backoff', pauseMs: Math.floor(pauseMs), isOverloaded };
   }
 
-  /** A winner that writes again at once would starve a slower caller. */
+  /** A winner that writes again at once would starve a slower caller, so it waits for its write. */
   won(key: string, { pausedMs }: Attempt, nowMs: number): Backoff | undefined {
     const crowd = this.#crowds.get(key);
     // The winner is probably that caller. Any other one asks again with its next loss.
-    if (crowd && pausedMs > 0) crowd.gap = undefined;
-    if (!crowd?.gap || nowMs > crowd.gap.untilMs) return undefined;
-    return { $typeName: 'etcdserverpb.Backoff', pauseMs: crowd.gap.ms, isOverloaded: false };
+    if (crowd && pausedMs > 0) crowd.gapUntilMs = 0;
+    const pauseMs = Math.ceil((crowd?.gapUntilMs ?? 0) - nowMs);
+    if (pauseMs <= 0 || pauseMs > raceLimits.gapMsMax) return undefined;
+    return { $typeName: 'etcdserverpb.Backoff', pauseMs, isOverloaded: false };
   }
 
   #crowdAt(key: string, { version, modRevision }: Current, atMs: number): Crowd {
@@ -64,7 +65,7 @@ export class KeyCrowds {
       newcomers: 0,
       refused: 0,
       waiters: 0,
-      gap: last?.gap,
+      gapUntilMs: last?.gapUntilMs ?? 0,
     };
     if (last) {
       const kept = Math.exp((last.atMs - atMs) / raceLimits.windowMs);
@@ -80,10 +81,12 @@ export class KeyCrowds {
   }
 }
 
-function noteGap(crowd: Crowd, { preparedMs }: Attempt): void {
-  const ms = Math.ceil(raceLimits.gapFactor * preparedMs);
-  if (ms === 0 || ms > raceLimits.gapMsMax) return;
-  crowd.gap = { ms, untilMs: crowd.atMs + raceLimits.windowMs + ms };
+/** The loser pauses, reads and computes, and its reply and its write take another round trip. */
+function noteGap(crowd: Crowd, { preparedMs, pausedMs }: Attempt): void {
+  const { gapMsMax, gapFactor, pauseGrowth, windowMs } = raceLimits;
+  if (preparedMs === 0 || preparedMs >= gapMsMax) return;
+  const pauseMs = Math.min(windowMs, pauseGrowth * pausedMs);
+  crowd.gapUntilMs = crowd.atMs + pauseMs + gapFactor * preparedMs;
 }
 
 /** The changes in a window, with the one that is on its way. */
