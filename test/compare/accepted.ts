@@ -147,6 +147,16 @@ export const ACCEPTED: readonly Accepted[] = [
       'releases, each lease that lives at a sleep gets rows.',
   },
   {
+    part: 'programs',
+    against: ['9fdbef1'],
+    figures: ['failed calls'],
+    when: ({ fault, isCold, parallel, earlier, later }) =>
+      fault === 'deploy' && isCold && parallel > 6 && earlier > 0 && later <= parallel,
+    reason:
+      'For two minutes after a cluster has enabled authentication, it repeats no lost write of a ' +
+      'new client. A deploy then cuts all writes of a batch, and not only those of six connections.',
+  },
+  {
     part: 'scripts',
     against: ['32497df', '063c0e8', '9fdbef1'],
     figures: ['exit code', 'standard output'],
