@@ -166,6 +166,11 @@ export class Endpoints {
     this.#searchPausedUntilMs = nowMs() + LEADER_SEARCH_PAUSE_MS;
   }
 
+  /** An endpoint that the client has left has responded after all, and before the next one. */
+  returnTo(endpoint: Endpoint): void {
+    this.#preferred = this.#all.indexOf(endpoint);
+  }
+
   /** Does nothing if another call has moved on already. */
   #next(endpoint: Endpoint): void {
     if (this.#all[this.#preferred] !== endpoint) return;

@@ -66,6 +66,14 @@ describe('a slow response', () => {
     }
   });
 
+  it('keeps the next call at its endpoint, because no other one has responded', async () => {
+    const servers = new Servers({ a: reading(slow(3_500)), b: reading(stopped) });
+    const etcd = servers.open();
+    await timed(etcd.get('k'));
+    servers.become('a', well);
+    expect(await timed(etcd.get('k'))).toEqual(['no error', 0]);
+  });
+
   it('answers a login', async () => {
     const serve: Serve = (path) => (path.endsWith('authenticate') ? { token: 't' } : { header });
     const etcd = three(slow(3_500, serve)).open({ auth: { username: 'u', password: 'p' } });

@@ -2,7 +2,7 @@ import { platformClock } from '../clock.ts';
 import { deadlineExceeded, isResumableOrLate, isUnsupported } from '../error.ts';
 import { HangUp, nowMs } from '../limits.ts';
 import type { Try } from '../write_once.ts';
-import type { Endpoint } from './endpoints.ts';
+import type { Endpoint, Endpoints } from './endpoints.ts';
 
 /**
  * How many attempts may stay open at an endpoint that shows no sign of life. A request of a Worker
@@ -22,13 +22,13 @@ export class SlowAttempts<T> {
   readonly #send: Try<T>;
   readonly #deadlineMs: number;
   readonly #kept = new Map<Endpoint, HangUp>();
-  readonly #endpoints: number;
+  readonly #endpoints: Endpoints;
   /** Those at which the call has given up an attempt to free a connection. */
   #left: Set<Endpoint> | undefined;
   #isOver = false;
 
   /** @param deadlineMs of the whole call */
-  constructor(send: Try<T>, deadlineMs: number, endpoints: number) {
+  constructor(send: Try<T>, deadlineMs: number, endpoints: Endpoints) {
     this.#send = send;
     this.#deadlineMs = deadlineMs;
     this.#endpoints = endpoints;
@@ -66,6 +66,7 @@ export class SlowAttempts<T> {
       };
       sent.then(ended, ended);
       sent.then((response) => {
+        if (this.#kept.has(endpoint) && !this.#answer) this.#endpoints.returnTo(endpoint);
         resolve(response);
         this.#settle(sent);
       }, reject);
@@ -99,7 +100,7 @@ export class SlowAttempts<T> {
     if (isAlive || endpoint.slowAttempts < KEPT_MAX) return true;
     // Once the call has tried them all, none is left for which it must save a connection.
     this.#left ??= new Set();
-    return this.#left.add(endpoint).size === this.#endpoints;
+    return this.#left.add(endpoint).size === this.#endpoints.count;
   }
 
   #keep(endpoint: Endpoint, hangUp: HangUp, sent: Promise<T>): void {
