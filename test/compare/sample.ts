@@ -41,6 +41,14 @@ const CHOSEN: readonly Scenario[] = [
   ),
   // A busy client leaves room for the updates of others.
   program('update', { calls: 250, loops: 4, perSecond: 20, writeMs: 30, bystander: 'same key' }),
+  // It loses no call to that while its line needs nearly all of the time.
+  program('cart', { seed: 98201, calls: 60, parallel: 15, members: 3, gatewayMs: 186 }),
+  // The retries of distant clients do not stay in step.
+  program(
+    'update',
+    { seed: 98203, calls: 12, perSecond: 4, own: 'client', bystander: 'other key' },
+    { responseMs: 157, isCold: true, gatewayMs: 252, writeMs: 53 },
+  ),
   // A crowd at one key does not slow down the other keys.
   program('update', EMBEDDED, { calls: 60, perSecond: 30, writeMs: 30, bystander: 'other key' }),
   // A client waits for a slow endpoint, and leaves a dead one.

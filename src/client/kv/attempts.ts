@@ -62,7 +62,9 @@ export class Attempts {
     let pauseMs = Calls.pauseMs(++this.#conflicts);
     if (this.#backoff) {
       // The caller that has waited longest would otherwise get the fewest further attempts.
-      const urgentMs = Math.max(LAST_PAUSE_MS, PAUSE_SHARE * (this.#limits.deadlineMs - nowMs()));
+      // But after pauses that are shorter than their attempts, distant callers would stay in step.
+      const leftMs = this.#limits.deadlineMs - nowMs();
+      const urgentMs = Math.max(LAST_PAUSE_MS, PAUSE_SHARE * leftMs, 2 * this.#reserveMs);
       const advisedMs = Math.min(this.#backoff.pauseMs, PAUSE_SHARE * this.#timeoutMs);
       const jitter = 0.5 + Math.random() / 2;
       pauseMs = Math.max(Math.min(pauseMs, jitter * urgentMs), jitter * advisedMs);

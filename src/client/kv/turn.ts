@@ -24,6 +24,8 @@ const UNREAD_TURNS_MAX = 2;
 const RIVAL_MS = 500;
 /** A line gives way only while its calls have this multiple of the time that they need. */
 const SPARE_TIME = 1.5;
+/** The same if it knows of no rival. Later calls inherit each delay, and may need all their time. */
+const SPARE_TIME_ALONE = 4;
 /** A call that has taken this long leaves no gap, so gaps cannot make a line grow without end. */
 const DELAY_MS_MAX = 3_000;
 
@@ -160,7 +162,8 @@ export class Turn {
     const { signal, deadlineMs } = this.#limits;
     const delayMs = nowMs() + line.gapMs - this.#startMs;
     const gapMs = delayMs < Math.min(DELAY_MS_MAX, (deadlineMs - nowMs()) / 2) ? line.gapMs : 0;
-    const endMs = nowMs() + gapMs + SPARE_TIME * line.calls * line.turnMs;
+    const spare = hasRival ? SPARE_TIME : SPARE_TIME_ALONE;
+    const endMs = nowMs() + gapMs + spare * line.calls * line.turnMs;
     if ([this, ...line.waiting].some((turn) => turn.#limits.deadlineMs < endMs)) return false;
     line.unreadTurns = 0;
     // Others must not take the wait for a function that hangs.
