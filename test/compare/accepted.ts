@@ -141,10 +141,47 @@ export const ACCEPTED: readonly Accepted[] = [
     against: ['9fdbef1'],
     figures: ['rows read', 'rows written'],
     when: ({ workload, parallel, calls, earlier, later }) =>
-      workload === 'register' && parallel > 6 && later - earlier <= 7 * calls,
+      ['register', 'put-and-delete'].includes(workload) &&
+      parallel > 6 &&
+      later - earlier <= 7 * calls,
     reason:
-      'A burst of grants ends sooner, so the cluster can sleep while its leases live. In both ' +
-      'releases, each lease that lives at a sleep gets rows.',
+      'A burst of writes ends sooner, so the cluster can sleep before the burst that undoes them. ' +
+      'In both releases, each lease or key that lives at a sleep gets rows.',
+  },
+  {
+    part: 'programs',
+    against: ['9fdbef1'],
+    figures: ['bystander ms'],
+    when: ({ workload, bystander, parallel, gatewayMs, writeMs, earlier, later }) =>
+      ['update', 'cart'].includes(workload) &&
+      bystander === 'same key' &&
+      parallel > 6 &&
+      later - earlier <= 2 * (gatewayMs + writeMs) + 25,
+    reason: 'A burst of updates writes sooner, and may then cost the bystander one conflict.',
+  },
+  {
+    part: 'programs',
+    against: ['9fdbef1'],
+    figures: ['bystander ms'],
+    when: ({ path, own, calls, later }) =>
+      path === 'endpoints' && own === 'isolate' && calls > 100 && later <= 3 * calls,
+    reason:
+      'A login has all of its timeout. So a member serves a burst of them in order, where it took ' +
+      'the newest first and refused the oldest.',
+  },
+  {
+    part: 'programs',
+    against: ['9fdbef1'],
+    figures: ['failed calls'],
+    when: ({ workload, own, fault, faultMs, calls, earlier, later }) =>
+      ['update', 'cart'].includes(workload) &&
+      own === 'nothing' &&
+      fault !== 'none' &&
+      faultMs > 5_000 &&
+      later - earlier <= calls / 25,
+    reason:
+      'A client near the limit of its key has a longer line, because some turns read. An outage ' +
+      'of over half of the timeout then ends a few more of its calls.',
   },
   {
     part: 'programs',
