@@ -7,7 +7,7 @@ export interface Accepted {
   readonly against: readonly string[];
   readonly figures: readonly string[];
   /**
-   * The facts of a program are its scenario, the figure as `earlier` and `later`, and at list
+   * The facts of a program are its scenario, the `figure` as `earlier` and `later`, and at list
    * prices the ratio of the two bills, and the share that this figure adds to the earlier one.
    * `servesMore` says that fewer calls fail in the later release.
    */
@@ -98,14 +98,16 @@ export const ACCEPTED: readonly Accepted[] = [
   {
     part: 'programs',
     against: ['9fdbef1'],
-    figures: ['requests'],
-    when: ({ workload, own, parallel, calls, keys, earlier, later }) =>
+    figures: ['requests', 'slowest ms', 'awake ms'],
+    when: ({ workload, own, parallel, calls, keys, figure, earlier, later }) =>
       ['update', 'cart'].includes(workload) &&
       (own === 'nothing' ? calls : parallel) > keys &&
-      later - earlier <= calls / 3,
+      (figure === 'requests'
+        ? later - earlier <= calls / (own === 'nothing' ? 3 : 1)
+        : later <= (own === 'nothing' ? 4 / 3 : 1.5) * earlier),
     reason:
-      'A client with a line of updates reads the key again in up to every third turn. That ' +
-      'leaves a gap for the updates of other clients.',
+      'A client with a line of updates reads the key again in up to every third turn, and in ' +
+      'each beside a rival. That leaves a gap for the updates of other clients.',
   },
   {
     part: 'programs',
@@ -122,11 +124,19 @@ export const ACCEPTED: readonly Accepted[] = [
   {
     part: 'programs',
     against: ['9fdbef1'],
-    figures: ['awake ms'],
+    figures: ['awake ms', 'rows read'],
     when: ({ parallel, billRatio }) => parallel > 1 && billRatio <= 1,
     reason:
-      'Parallel calls end sooner. The idle time follows the pauses of the ' +
-      'traffic, so a member may sleep later, but the whole bill is lower.',
+      'Parallel calls end sooner, so a member flushes and sleeps at other times. The whole bill ' +
+      'is lower.',
+  },
+  {
+    part: 'programs',
+    against: ['9fdbef1'],
+    figures: ['rows read', 'rows written', 'awake ms'],
+    when: ({ workload, calls, earlier, later }) =>
+      workload === 'due-work' && calls > 2 && later <= 1.5 * earlier,
+    reason: 'Losers no longer hold up reads, so more calls win, and each winner deletes ten keys.',
   },
   {
     part: 'programs',

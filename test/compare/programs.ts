@@ -66,6 +66,7 @@ function findingOf(
     text: report(scenario, sides, pairs),
     facts: {
       ...scenario,
+      figure,
       earlier: median(earlier),
       later: median(later),
       servesMore: median(failed.later) < median(failed.earlier),
