@@ -104,9 +104,9 @@ export const ACCEPTED: readonly Accepted[] = [
       (own === 'nothing' ? calls : parallel) > keys &&
       (figure === 'requests'
         ? later - earlier <= calls / (own === 'nothing' ? 3 : 1)
-        : later <= 1.5 * earlier),
+        : later <= 3 * earlier),
     reason:
-      'A client with a line of updates reads the key again in up to every third turn, and in ' +
+      'A client with a lasting line of updates reads the key again in every third turn, and in ' +
       'each beside a rival. That leaves a gap for the updates of other clients.',
   },
   {
@@ -163,11 +163,13 @@ export const ACCEPTED: readonly Accepted[] = [
     against: ['9fdbef1'],
     figures: ['bystander ms'],
     when: ({ workload, bystander, parallel, gatewayMs, writeMs, earlier, later }) =>
-      ['update', 'cart'].includes(workload) &&
       bystander === 'same key' &&
       parallel > 6 &&
-      later - earlier <= 2 * (gatewayMs + writeMs) + 25,
-    reason: 'A burst of updates writes sooner, and may then cost the bystander one conflict.',
+      later - earlier <=
+        (HOLDS_LEASES.includes(workload) ? parallel : 1) * 2 * (gatewayMs + writeMs) + 25,
+    reason:
+      'A burst reaches its key sooner. The bystander may then lose one attempt to it, or queue ' +
+      'behind all of it for a lock.',
   },
   {
     part: 'programs',

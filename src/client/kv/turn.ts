@@ -15,6 +15,8 @@ const CHECK_MS = 25;
 const CHECK_MS_PER_WAITER = 5;
 /** A request that the platform has ended never leaves its line. */
 const LINE_MS_MAX = 60_000;
+/** A shorter line starves nobody, so it gives way only if the member asks for that. */
+const SHORT_LINE_MS = 2_000;
 /** After so many turns without a read, a line gives way to clients that it may not know of. */
 const UNREAD_TURNS_MAX = 2;
 /**
@@ -24,7 +26,7 @@ const UNREAD_TURNS_MAX = 2;
 const RIVAL_MS = 500;
 /** A line gives way only while its calls have this multiple of the time that they need. */
 const SPARE_TIME = 1.5;
-/** The same if it knows of no rival. Later calls inherit each delay, and may need all their time. */
+/** The same if it knows of no rival. Later calls inherit each delay, and may not afford it. */
 const SPARE_TIME_ALONE = 4;
 /** A call that has taken this long leaves no gap, so gaps cannot make a line grow without end. */
 const DELAY_MS_MAX = 3_000;
@@ -39,6 +41,7 @@ export interface Seen {
 interface Line {
   calls: number;
   callsMax: number;
+  readonly beganMs: number;
   joinedMs: number;
   /** The turns since the line last gave way, or was longer than ever. */
   unreadTurns: number;
@@ -157,6 +160,7 @@ export class Turn {
   async giveWay(): Promise<boolean> {
     const line = this.#line;
     if (line.holder?.turn !== this) return false;
+    if (line.gapMs === 0 && nowMs() < line.beganMs + SHORT_LINE_MS) return false;
     const hasRival = line.gapMs > 0 || nowMs() < line.rivalMs + RIVAL_MS;
     if (line.unreadTurns++ < UNREAD_TURNS_MAX && !hasRival) return false;
     const { signal, deadlineMs } = this.#limits;
@@ -239,6 +243,7 @@ function newLine(): Line {
   return {
     calls: 0,
     callsMax: 0,
+    beganMs: nowMs(),
     joinedMs: 0,
     unreadTurns: 0,
     turnMs: 0,

@@ -31,6 +31,8 @@ export const raceLimits = {
   backlogMin: 0.15,
   /** A loser's next write follows its pause by this multiple of its time to read and compute. */
   gapFactor: 2.25,
+  /** A loser gets a gap only after a third pause. A short burst of its rival is over by then. */
+  gapPausedMsMin: 51,
   /** A loser's next pause is seldom more than this multiple of its last one. */
   pauseGrowth: 3,
   /** Winners leave only so long a gap before that write, because a client's turn lasts a second. */

@@ -83,8 +83,8 @@ export class KeyCrowds {
 
 /** The loser pauses, reads and computes, and its reply and its write take another round trip. */
 function noteGap(crowd: Crowd, { preparedMs, pausedMs }: Attempt): void {
-  const { gapMsMax, gapFactor, pauseGrowth, windowMs } = raceLimits;
-  if (preparedMs === 0 || preparedMs >= gapMsMax) return;
+  const { gapMsMax, gapFactor, gapPausedMsMin, pauseGrowth, windowMs } = raceLimits;
+  if (pausedMs < gapPausedMsMin || preparedMs === 0 || preparedMs >= gapMsMax) return;
   const pauseMs = Math.min(windowMs, pauseGrowth * pausedMs);
   crowd.gapUntilMs = crowd.atMs + pauseMs + gapFactor * preparedMs;
 }
