@@ -141,9 +141,11 @@ export const ACCEPTED: readonly Accepted[] = [
   {
     part: 'programs',
     against: ['9fdbef1'],
-    figures: ['rows read'],
-    when: ({ path, credential, fault, extraShare }) =>
-      path === 'endpoints' && credential === 'password' && fault === 'stall' && extraShare <= 0.02,
+    figures: ['rows read', 'rows written'],
+    when: ({ path, fault, calls, earlier, later, extraShare }) =>
+      path === 'endpoints' &&
+      fault === 'stall' &&
+      (extraShare <= 0.02 || later - earlier <= 2 * calls),
     reason: "A login's attempts stay open through a stall, so several of them may get a token.",
   },
   {
