@@ -164,11 +164,11 @@ export const ACCEPTED: readonly Accepted[] = [
     part: 'programs',
     against: ['9fdbef1'],
     figures: ['bystander ms'],
-    when: ({ workload, bystander, parallel, gatewayMs, writeMs, earlier, later }) =>
+    when: ({ workload, bystander, parallel, gatewayMs, peerMs, writeMs, earlier, later }) =>
       bystander === 'same key' &&
       parallel > 6 &&
       later - earlier <=
-        (HOLDS_LEASES.includes(workload) ? parallel : 1) * 2 * (gatewayMs + writeMs) + 25,
+        (HOLDS_LEASES.includes(workload) ? parallel : 1) * 2 * (gatewayMs + peerMs + writeMs),
     reason:
       'A burst reaches its key sooner. The bystander may then lose one attempt to it, or queue ' +
       'behind all of it for a lock.',
