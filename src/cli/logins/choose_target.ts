@@ -133,22 +133,18 @@ function devOfLenders(usable: readonly Login[], { place, devs, projectIn }: Fact
 
 /** A usable login if all candidates name one cluster, which `--cluster` may choose. */
 function agreed({ usable, rivals }: Candidates, { cluster }: Flags): Choice {
-  const [login, choices] = [
-    withFewestRights(narrow(usable, (it) => isFor(it, cluster))),
-    [...usable, ...rivals],
-  ];
+  const login = withFewestRights(narrow(usable, (it) => isFor(it, cluster)));
+  const choices = [...usable, ...rivals];
   const targetOf = ({ profile }: Login) => ({ ...profile, cluster: cluster ?? profile.cluster });
   const isAgreed = login && choices.every((it) => isSameTarget(targetOf(it), targetOf(login)));
   return isAgreed ? { kind: 'login', login } : { kind: 'refusal', choices };
 }
 
-/**
- * Only the cluster knows the rights of two users, so the first stays, with its latest password.
- * Tokens expire, so they count as one user, unless they are JWTs that name theirs.
- */
+/** Only the cluster knows the rights of two users, so the first stays, with its latest password. */
 function withFewestRights(logins: readonly Login[]): Login | undefined {
-  const whoIs = ({ profile }: Login) =>
-    profile.user ?? (profile.token && (isJwt(profile.token) ? userOf(profile.token) : 'a token'));
+  // Tokens expire, so they count as one user, unless they are JWTs that name theirs.
+  const whoIs = ({ profile: { user, token } }: Login) =>
+    user ?? (token && (isJwt(token) ? userOf(token) : 'a token'));
   const readers = narrow(logins, ({ profile }) => profile.read_only);
   const users = narrow(narrow(readers, whoIs), ({ profile: { user = 'root' } }) => user !== 'root');
   const [first, ...later] = users.toSorted((a, b) => a.order - b.order);

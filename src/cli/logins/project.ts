@@ -122,11 +122,8 @@ function workerIn(path: string): Pick<Project, 'hasMembers' | 'worker' | 'accoun
     const services = sections.flatMap((it) => it.services ?? []).map((it) => it.service);
     const hasMembers = sections
       .flatMap((section) => section.durable_objects?.bindings ?? [])
-      .some(
-        (it) =>
-          (it['name'] === MEMBER_BINDING || it['class_name'] === MEMBER_CLASS) &&
-          !it['script_name'],
-      );
+      .filter((it) => !it['script_name'])
+      .some((it) => it['name'] === MEMBER_BINDING || it['class_name'] === MEMBER_CLASS);
     return { hasMembers, worker: top.name, account: top.account_id, services };
   } catch {
     // A file in the middle of an edit must not lead to another project's login.
