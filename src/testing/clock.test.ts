@@ -28,9 +28,9 @@ it('follows real time after it has passed a distant timer', async () => {
 it('does not move on while the events of a burst still wait', async () => {
   const clock = new ClusterClock();
   onTestFinished(() => clock.close());
-  const event = (ms = 0) => new Promise<void>((resolve) => clock.after(ms, resolve));
+  const event = () => new Promise<void>((resolve) => clock.after(0, resolve));
   const burst = async () => {
-    await event(1_000);
+    await new Promise<void>((resolve) => clock.after(1_000, resolve));
     const startMs = clock.nowMs();
     clock.after(1_000, () => {});
     await Promise.all(Array.from({ length: 500 }, () => event().then(event).then(event)));
