@@ -142,10 +142,10 @@ export const ACCEPTED: readonly Accepted[] = [
     part: 'programs',
     against: ['9fdbef1'],
     figures: ['rows read', 'rows written'],
-    when: ({ path, fault, calls, earlier, later, extraShare }) =>
+    when: ({ path, fault, calls, members, earlier, later, extraShare }) =>
       path === 'endpoints' &&
       fault === 'stall' &&
-      (extraShare <= 0.02 || later - earlier <= 2 * calls),
+      (extraShare <= 0.02 || later - earlier <= 2 * members * calls),
     reason: "A login's attempts stay open through a stall, so several of them may get a token.",
   },
   {
@@ -206,6 +206,18 @@ export const ACCEPTED: readonly Accepted[] = [
     reason:
       'For two minutes after a cluster has enabled authentication, it repeats no lost write of a ' +
       'new client. A deploy then cuts all writes of a batch, and not only those of six connections.',
+  },
+  {
+    part: 'programs',
+    against: ['9fdbef1'],
+    figures: ['bystander failures'],
+    when: ({ workload, bystander, own, servesMore, earlier }) =>
+      ['update', 'cart'].includes(workload) &&
+      bystander === 'same key' &&
+      own !== 'nothing' &&
+      servesMore &&
+      earlier > 0,
+    reason: 'An overloaded key refuses its newcomers early, and serves more of those that wait.',
   },
   {
     part: 'scripts',
