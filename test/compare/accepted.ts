@@ -136,7 +136,7 @@ export const ACCEPTED: readonly Accepted[] = [
     figures: ['rows read', 'rows written', 'awake ms'],
     when: ({ workload, calls, earlier, later }) =>
       workload === 'due-work' && calls > 2 && later <= 1.5 * earlier,
-    reason: 'Losers no longer hold up reads, so more calls win, and each winner deletes ten keys.',
+    reason: 'A loser holds up no read, so more calls win, and each winner deletes ten keys.',
   },
   {
     part: 'programs',
@@ -180,8 +180,8 @@ export const ACCEPTED: readonly Accepted[] = [
     when: ({ path, own, calls, later }) =>
       path === 'endpoints' && own === 'isolate' && calls > 100 && later <= 3 * calls,
     reason:
-      'A login has all of its timeout. So a member serves a burst of them in order, where it took ' +
-      'the newest first and refused the oldest.',
+      'A login has all of its timeout. So a member serves a burst of them in order, and the ' +
+      'newest waits for all others.',
   },
   {
     part: 'programs',

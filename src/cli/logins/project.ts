@@ -133,7 +133,7 @@ function workerIn(path: string): Pick<Project, 'hasMembers' | 'worker' | 'accoun
 
 function formerPathsOf(path: string): string[] {
   const log = git(dirname(path), 'log', '--follow', '--name-status', '--format=', '--', path);
-  // What came before a copy is the history of another Worker.
+  // Git follows a copied file into the history of another Worker, so the list ends there.
   const renames = log.replace(/^[AC].*/ms, '').match(/(?<=^R\d+\t)[^\t]+/gm) ?? [];
   return renames.map((each) => join(each, '..'));
 }
