@@ -21,11 +21,18 @@ const TOOLS = `
   commit() { (cd $1; git init; git add .; git -c user.name=a -c user.email=a@a.test commit -m $1) }
   mono() { store $1/store; worker $1/web web "[[services]]\nservice = 'api'"; commit $1; }
   move() { mkdir -p $2; mv $1/wrangler.toml $2; }
+  jsonc() {
+    rm $1/wrangler.toml
+    echo '{"name":"api","durable_objects":{"bindings":[{"name":"MEMBER"}]}}' > $1/wrangler.jsonc
+  }
+  back() { git -C $1 checkout HEAD~; }
   shallow() { git clone --depth 1 "file://$PWD/$1" $2; }
   origin() { git -C $1 config remote.origin.url $2; }`;
 
 const MONO = 'mono a, login a/store A';
 const REMOTE = 'mono a, origin a https://me:secret@git.test/a, login a/store A';
+const MOVED = 'mono a, move a/store a/db, commit a, login a/db A';
+const BEFORE_GIT = 'store a, login a A, commit a';
 const all = (target: string) => ({ b: target, 'b/store': target, 'b/web': target });
 
 it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
@@ -38,7 +45,23 @@ it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
   ['store a, login a A, store a/db', { 'a/db': 'refuses: A' }],
   ['store a, commit a, login a A, move a a/db, commit a/db', { 'a/db': 'endpoints' }],
   [`${MONO}, move a/store a/db, commit a`, { 'a/db': 'A', 'a/web': 'A' }],
-  [`${MONO}, store a/db, commit a, rm -r a/store, commit a`, { 'a/db': 'refuses: A' }],
+  [`${MONO}, store a/db, commit a, rm -r a/store, commit a`, { 'a/db': 'A' }],
+  [`${MONO}, move a/store a/db, commit a, jsonc a/db, commit a`, { 'a/db': 'A', 'a/web': 'A' }],
+  [`${MONO}, git clone a b, move b/store b/db, commit b`, { 'b/db': 'A', 'b/web': 'A' }],
+  [`${MONO}, store a/db, commit a, git clone a b`, { 'b/store': 'A', 'b/db': 'refuses: A' }],
+  [`${MONO}, store a/db, login a/db B, move a/db a/c, rm -r a/store`, { 'a/c': 'refuses: A,B' }],
+  [`${MONO}, git clone a b, rm -r b/store, worker b/db other, commit b`, { 'b/web': 'refuses: A' }],
+  ['store a/x, store a/y, commit a, login a/x A, mv a/x a/z, commit a', { 'a/y': 'refuses: A' }],
+  [`${MOVED}, back a`, { a: 'A', 'a/store': 'A', 'a/web': 'A' }],
+  [`${MOVED}, git clone a b, back b, worker c blog, login c B`, all('A')],
+  [`${BEFORE_GIT}, cp -r a b, git clone a c`, { b: 'A', c: 'A' }],
+  [`${BEFORE_GIT}, git clone a b, rm -rf a`, { b: 'A' }],
+  [`${BEFORE_GIT}, mv a c, git clone c b`, { b: 'A', c: 'A' }],
+  [
+    `${BEFORE_GIT}, store b, commit b, rm -rf a, git clone b c`,
+    { b: 'refuses: A', c: 'refuses: A' },
+  ],
+  ['store a/db, worker a/web web, login a/db A, commit a, mv a b', { 'b/web': 'A' }],
   [`${MONO}, shallow a b`, all('A')],
   ['mono b, shallow b a, login a/store A', all('A')],
   [`${MONO}, shallow a b, login . A`, all('A')],

@@ -2,7 +2,7 @@ import { isJwt, userOf } from '../../client/transport/tokens.ts';
 import { DEFAULT_CLUSTER } from '../../shared/api/printed_command.ts';
 import type { RunningDev } from '../dev_server.ts';
 import { hasEndpoint, isSameTarget, type Login, type Logins } from './login.ts';
-import type { Place, projectAt } from './project.ts';
+import type { Place, ProjectIn } from './project.ts';
 import { competes, contains, isClone, isNear, isOwn, isTied, mayBeOf } from './ties.ts';
 
 /** The one rule for the deployment that a command reaches. It reads nothing but its arguments. */
@@ -22,7 +22,7 @@ export interface Facts {
   readonly logins: () => Logins;
   /** Those in the folders, and all others of the user. The preferred one comes first. */
   readonly devs: (folders: readonly string[]) => readonly RunningDev[];
-  readonly projectIn: typeof projectAt;
+  readonly projectIn: ProjectIn;
 }
 
 export type Choice =
@@ -126,8 +126,9 @@ function devOfLenders(usable: readonly Login[], { place, devs, projectIn }: Fact
   return devs(usable.flatMap(({ project }) => project?.folder ?? [])).find(({ folder }) => {
     if (contains(folder, place.folder) && !place.projects.at(-1)?.hasMembers) return true;
     const there = projectIn(folder);
-    const isBeside = there?.repository === place.repository;
-    return there && usable.some((it) => isOwn(there, it) || (isBeside && isClone(there, it)));
+    const isCopy = (it: Login) =>
+      there?.repository === place.repository && isClone(there, it, projectIn);
+    return there && usable.some((it) => isOwn(there, it) || isCopy(it));
   });
 }
 

@@ -22,8 +22,8 @@ export interface Project {
   readonly firstCommit?: string | undefined;
   /** Where git fetches from. It stands in for the first commit, which a shallow clone lacks. */
   readonly origin?: string | undefined;
-  /** The folders of the repository from which commits have moved its configuration. */
-  readonly formerPaths?: () => readonly string[];
+  /** The paths of all Workers that git tracks in its repository. */
+  readonly paths?: () => readonly string[];
   /** Tells a folder that was moved from a clone. */
   readonly inode?: number | undefined;
   /** A new folder may get the inode of a deleted one. Release 0.6.0 has not recorded this. */
@@ -32,8 +32,11 @@ export interface Project {
   readonly services?: readonly string[] | undefined;
 }
 
+export type ProjectIn = typeof projectAt;
+type GitFact = 'firstCommit' | 'origin' | 'paths';
+
 /** Where a command runs. */
-export interface Place extends Pick<Project, 'folder' | 'repository' | 'firstCommit' | 'origin'> {
+export interface Place extends Pick<Project, 'folder' | 'repository' | GitFact> {
   /** The user's home contains most projects, so a login there says nothing about any of them. */
   readonly isHome?: boolean;
   /** Those that contain the folder, from the nearest one to the first with members. */
@@ -59,17 +62,16 @@ interface Section {
   readonly env?: Readonly<Record<string, Section>>;
 }
 
+const FILES = [...CONFIGURATIONS, TYPED_CONFIGURATION];
 const MEMBER_BINDING = 'MEMBER';
 const MEMBER_CLASS = 'EtcdMember';
 
 /** The project whose configuration is in this very folder, or null. @param was as last recorded */
 export function projectAt(folder: string, was?: Project): Project | null {
-  const paths = [...CONFIGURATIONS, TYPED_CONFIGURATION].map((name) => join(folder, name));
-  const path = paths.find(existsSync);
+  const path = FILES.map((name) => join(folder, name)).find(existsSync);
   if (path === undefined) return null;
   const { ino: inode, birthtimeMs: createdMs } = statSync(folder);
-  const formerPaths = () => formerPathsOf(path);
-  return Object.assign(folderAt(folder, was), { inode, createdMs, formerPaths }, workerIn(path));
+  return Object.assign(folderAt(folder, was), { inode, createdMs }, workerIn(path));
 }
 
 export function placeAt(folder: string, isHome: boolean): Place {
@@ -84,6 +86,10 @@ function folderAt(folder: string, was?: Project): Omit<Place, 'projects'> {
   return {
     folder,
     repository,
+    paths: () =>
+      ask(`ls-files -z *${FILES.join(' *')}`)
+        .split('\0')
+        .map(dirname),
     get firstCommit() {
       if (was?.firstCommit && ask(`cat-file -t ${was.firstCommit}`)) return was.firstCommit;
       const isWhole = ask('rev-parse --is-shallow-repository') === 'false';
@@ -129,13 +135,6 @@ function workerIn(path: string): Pick<Project, 'hasMembers' | 'worker' | 'accoun
     // A file in the middle of an edit must not lead to another project's login.
     return { hasMembers: true };
   }
-}
-
-function formerPathsOf(path: string): string[] {
-  const log = git(dirname(path), 'log', '--follow', '--name-status', '--format=', '--', path);
-  // Git follows a copied file into the history of another Worker, so the list ends there.
-  const renames = log.replace(/^[AC].*/ms, '').match(/(?<=^R\d+\t)[^\t]+/gm) ?? [];
-  return renames.map((each) => join(each, '..'));
 }
 
 function git(cwd: string | null, ...args: string[]): string {

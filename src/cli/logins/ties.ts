@@ -1,6 +1,6 @@
 import { basename, dirname, join, relative, sep } from 'node:path';
 import type { Login } from './login.ts';
-import { areUnrelated, isSameFolder, type Place, type Project, type projectAt } from './project.ts';
+import { areUnrelated, isSameFolder, type Place, type Project, type ProjectIn } from './project.ts';
 
 /** What ties a login to a folder. A fact that is unknown on either side is no match. */
 
@@ -16,15 +16,23 @@ export function isOwn(here: Project, { project, isGone }: Login): boolean {
   return isBelow && worker === here.worker && !areUnrelated(project, here);
 }
 
-/** An account has one Worker of a name. A repository may have two, so the path counts there. */
-export function isClone(here: Project, { project, isGone }: Login): boolean {
+/** Whether this is the login's Worker in another folder. An account has one Worker of a name. */
+export function isClone(here: Project, login: Login, projectIn: ProjectIn): boolean {
+  const { project, isGone } = login;
   if (project?.worker === undefined || project.worker !== here.worker) return false;
   if (areUnrelated(project, here)) return false;
   if (here.account && project.account) return true;
-  const [path, isBeside] = [pathOf(project), project.repository === here.repository];
+  const isBeside = project.repository === here.repository;
   if (isGone && isBeside && contains(here.folder, project.folder)) return true;
-  if (!shareHistory(project, here)) return false;
-  return path === pathOf(here) || ((isGone || !isBeside) && !!here.formerPaths?.().includes(path));
+  if (shareHistory(project, here)) {
+    // The path counts only in a repository that has two Workers of the name.
+    const isTwin = (it: Project) => it.worker === here.worker && it.folder !== here.folder;
+    return pathOf(project) === pathOf(here) || !workersIn(here, project, projectIn).some(isTwin);
+  }
+  // A login from before `git init` has no history, but a clone records the folder of its source.
+  const source = here.origin && join(here.origin, pathOf(here));
+  const there = source && projectIn(source);
+  return there ? isOwn(there, login) : source === project.folder;
 }
 
 /** Whether no fact tells the projects apart. Release 0.5.0 has recorded only a folder's path. */
@@ -43,20 +51,20 @@ export function isInRepository(place: Place, { project, isGone }: Login): boolea
 }
 
 /** Whether a folder without a login of its own may use this one. */
-export function isTied(place: Place, login: Login, projectIn: typeof projectAt): boolean {
+export function isTied(place: Place, login: Login, projectIn: ProjectIn): boolean {
   const [{ project }, home] = [login, place.projects.at(-1)];
   if (project === null) return true;
-  if (place.projects.some((each) => isOwn(each, login) || isClone(each, login))) return true;
+  const isItsWorker = (it: Project) => isOwn(it, login) || isClone(it, login, projectIn);
+  if (place.projects.some(isItsWorker)) return true;
   // Each Worker with members has a cluster of its own.
   if (home?.hasMembers && project.hasMembers) return false;
   if (home?.account && project.account && home.account !== project.account) return false;
   if (place.repository !== null) {
     const isInside = isInRepository(place, login);
     if (project.repository === place.repository) return isInside;
-    if (project.repository === null || (home?.hasMembers && !isInside)) return false;
+    if (home?.hasMembers && !isInside) return false;
     // Repositories from one template share their history too, but have other Workers.
-    const there = projectIn(join(place.repository, pathOf(project)));
-    return there !== null && (isOwn(there, login) || isClone(there, login));
+    return workersIn(place, project, projectIn).some(isItsWorker);
   }
   if (home === undefined || project.repository !== null) return false;
   // Without git, only their folders and a service binding show that two Workers belong together.
@@ -66,7 +74,7 @@ export function isTied(place: Place, login: Login, projectIn: typeof projectAt):
 }
 
 /** Whether the folder may mean this login, although it must not use it without a tie. */
-export function isNear(place: Place, login: Login, projectIn: typeof projectAt): boolean {
+export function isNear(place: Place, login: Login, projectIn: ProjectIn): boolean {
   const { project, isGone } = login;
   if (isInRepository(place, login) || place.projects.some((it) => mayBeOf(it, login))) return true;
   // A copy of its repository has the Worker at the same path, from one of the folders around.
@@ -106,7 +114,13 @@ function shareHistory(one: Place | Project, other: Project): boolean {
   return one.origin !== undefined && [other.origin, other.repository].includes(one.origin);
 }
 
-const pathOf = ({ repository, folder }: Project) => relative(repository ?? '', folder) || '.';
+/** Those of the repository. Git may ignore the file of the one at the project's path. */
+function workersIn({ repository, paths }: Place | Project, project: Project, projectIn: ProjectIn) {
+  const all = [pathOf(project), ...(paths?.() ?? [])];
+  return all.flatMap((path) => (repository && projectIn(join(repository, path))) || []);
+}
+
+const pathOf = ({ repository, folder }: Project) => relative(repository ?? folder, folder);
 
 function binds({ services = [] }: Project, { worker }: Project): boolean {
   return worker !== undefined && services.includes(worker);
