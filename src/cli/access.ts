@@ -24,7 +24,14 @@ export type Access = Profile & {
   readonly isNamed?: boolean;
   /** The name in `--user`. A user from a variable or a profile comes with its password. */
   readonly typedUser?: string | undefined;
+  /** What counts instead, in this order, if the cluster rejects a saved token. */
+  readonly spares?: readonly Spare[];
 };
+
+export interface Spare {
+  readonly name: string;
+  readonly credential: Credential;
+}
 
 /**
  * Reads the flags and their variables, apart from the endpoints.
@@ -167,20 +174,35 @@ function remoteOf(
   const isOwner = endpoints.some((url) => isOwnerUrl(url.replace(/\/+$/, '')));
   const takesSecret = isOwner ? profile?.token === undefined : isOperator;
   const secret = takesSecret ? environment['EDGETCD_OPERATOR_TOKEN'] : undefined;
-  const { user, password, password_command, token } = givenLogin(parsed, secret) ?? profile ?? {};
-  const login = { user, password, password_command, token };
-  return { ...profile, name, endpoints, ...login };
+  const given = givenLogin(parsed, secret);
+  const spares = choice && !given ? sparesOf(choice) : [];
+  return { ...profile, name, endpoints, ...credentialOf(given ?? profile ?? {}), spares };
+}
+
+function credentialOf({ user, password, password_command, token }: Credential): Credential {
+  return { user, password, password_command, token };
+}
+
+/** A spare lends only its credential, so a read-only profile keeps its limit and its name. */
+function sparesOf({ login, spares }: Kind<'login'>): Spare[] {
+  const { token, read_only: isReadonly } = login.profile;
+  return spares
+    .filter(({ profile }) => profile.user ?? (profile.token && profile.token !== token))
+    .map(({ name, profile }) => ({
+      name: isReadonly ? login.name : name,
+      credential: credentialOf(profile),
+    }));
 }
 
 /** The saved login of this name, for a command that changes the logins. @throws Failure */
-export function savedLogin({ line, typed }: Parsed, facts: Facts, name: string): Login {
+export function savedLogin({ line, typed }: Parsed, facts: Facts, name: string) {
   const endpoints = typed.has('endpoints') ? endpointsOf(line) : [];
   const cluster = typed.has('cluster') ? line.value('cluster', textValue) : undefined;
   const choice = chooseTarget({ profile: name, endpoints, cluster }, facts);
   if (choice.kind !== 'login') throw refusalOf(choice, name, facts);
   // A project may only have selected a common profile.
-  const { login } = choice;
-  return facts.logins().saved.find(({ profile }) => profile === login.profile) ?? login;
+  const saved = facts.logins().saved.find(({ profile }) => profile === choice.login.profile);
+  return { login: saved ?? choice.login, spares: sparesOf(choice) };
 }
 
 /** The error for a choice that is no login. @param name of the wanted profile */

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
-import { type AuthOptions, Etcd, type EtcdOptions } from '../client/index.ts';
+import { isTokenInvalid } from '../client/error.ts';
+import { type AuthOptions, Etcd, EtcdError, type EtcdOptions } from '../client/index.ts';
 import { Tokens } from '../client/transport/tokens.ts';
 import { endpointOf } from '../node/common/endpoint_flags.ts';
 import type { TlsContext } from '../node/tls/tls_context.ts';
@@ -8,8 +9,8 @@ import { clusterUrl } from '../shared/api/clusters/url.ts';
 import { isOwnerUrl } from '../shared/api/owner_route.ts';
 import type { PrintedTarget } from '../shared/api/printed_command.ts';
 import { CommandError } from '../shared/lib/command.ts';
-import type { Access } from './access.ts';
-import { badArguments, Exit, Failure } from './failure.ts';
+import type { Access, Spare } from './access.ts';
+import { asFailure, badArguments, Exit, Failure } from './failure.ts';
 import { type Fetch, fetchWith, socketUrl, tlsOf } from './http_fetch.ts';
 import { beforeWrites, readOnlyError } from './read_only.ts';
 import { Replies } from './replies.ts';
@@ -24,7 +25,6 @@ export interface User extends Streams {
 
 /** A cluster as a command reaches it: with its login, its certificates, and its limit to reads. */
 export class Target {
-  readonly access: Access;
   readonly tls: TlsContext | null;
   /** Rejects or announces the first write. */
   readonly fetch: Fetch;
@@ -34,6 +34,8 @@ export class Target {
   readonly #streams: User;
   readonly #timeoutMs: number;
   readonly #question: string;
+  #access: Access;
+  #settled: Promise<this> | null = null;
   #auth: Promise<AuthOptions | null> | null = null;
   #etcd: Etcd | null = null;
   #isAnnounced = false;
@@ -43,7 +45,7 @@ export class Target {
     const { name, cluster, read_only: isReadonly } = access;
     const problem = cluster === undefined ? null : nameProblem(cluster);
     if (problem !== null) throw new CommandError(problem);
-    this.access = access;
+    this.#access = access;
     this.#streams = streams;
     this.#timeoutMs = streams.timeoutMs;
     this.#question = question;
@@ -52,6 +54,33 @@ export class Target {
       if (isReadonly) throw readOnlyError(name ?? '');
       this.hasWritten = true;
       this.announce();
+    });
+  }
+
+  /** Its credential is final after {@link settled}. */
+  get access(): Access {
+    return this.#access;
+  }
+
+  /** This target, with a spare login if the cluster rejects the saved token. */
+  settled(): Promise<this> {
+    this.#settled ??= spareFor(this.#access, this.#streams).then((spare) => {
+      if (spare) this.#access = { ...this.#access, name: spare.name, ...spare.credential };
+      return this;
+    });
+    return this.#settled;
+  }
+
+  /** Checks that the cluster responds and accepts the login. @throws EtcdError */
+  async checkLogin(): Promise<void> {
+    const etcd = await this.etcd();
+    await etcd.maintenance.status().catch(async (error: unknown) => {
+      // The operator's token opens the list of named clusters, but not the deployment's own cluster.
+      if (this.access.token === undefined || asFailure(error)?.exit !== Exit.denied) throw error;
+      await etcd.clusters
+        .list()
+        .next()
+        .catch(() => Promise.reject(error));
     });
   }
 
@@ -149,6 +178,7 @@ export class Target {
   }
 
   async #readAuth(): Promise<AuthOptions | null> {
+    await this.settled();
     const { name, user, password = null, password_command: command, token } = this.access;
     if (user === undefined) return token === undefined ? null : { token };
     if (command === undefined) return loginOf(this.#streams, user, password, this.#question);
@@ -168,4 +198,20 @@ export class Target {
     if (url !== null) return url;
     throw badArguments(`an endpoint must be like http://127.0.0.1:2379, not "${endpoint}"`);
   }
+}
+
+/**
+ * The spare that replaces a rejected token, or null. Only the cluster knows whether a token has
+ * expired. A valid one stays although it may lack a permission, since a spare may have more rights.
+ */
+export async function spareFor({ spares = [], ...access }: Access, user: User) {
+  let chosen: Spare | null = null;
+  for (const spare of spares) {
+    const tried: Access = { ...access, ...chosen?.credential };
+    if (tried.user !== undefined || tried.token === undefined) break;
+    const error = await new Target(tried, user).checkLogin().catch((it: unknown) => it);
+    if (!(error instanceof EtcdError && isTokenInvalid(error))) break;
+    chosen = spare;
+  }
+  return chosen;
 }

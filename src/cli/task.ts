@@ -53,8 +53,8 @@ export class Task implements Parsed, Streams {
   }
 
   /** The same cluster, for requests that also accept the operator's token. @throws Failure */
-  asOperator(): Target {
-    return this.targetOf(resolveAccess(this, this.environment, true));
+  asOperator(): Promise<Target> {
+    return this.targetOf(resolveAccess(this, this.environment, true)).settled();
   }
 
   /** @throws Failure */

@@ -19,7 +19,7 @@ export const commands: Commands = {
 };
 
 async function listBackups(task: Task): Promise<void> {
-  const { urls, fetch, access } = task.asOperator();
+  const { urls, fetch, access } = await task.asOperator();
   if (!access.token)
     task.line.refuse('--token is missing: it is the secret EDGETCD_OPERATOR_TOKEN');
   task.check();

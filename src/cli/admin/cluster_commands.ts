@@ -124,7 +124,7 @@ function commandOf({ names, flags = [], isReading, read, ...described }: Action)
       const [name = '', second = ''] = task.args;
       const request = read(task, name, second);
       task.check(...names);
-      const target = task.asOperator();
+      const target = await task.asOperator();
       if (!isReading) {
         target.checkWritable();
         target.announce(task.args.at(-1));

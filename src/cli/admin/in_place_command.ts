@@ -98,7 +98,7 @@ async function restoreInPlace(task: Task): Promise<void> {
   if (cancels && isDry) line.refuse('--cancel has no --dry-run');
   if (line.has('in-place') && !line.isOn('in-place')) line.refuse('--in-place cannot be false');
   const bumpRevision = line.value('bump-revision', (text) => intIn(text, 0, RESTORED_REVISION_MAX));
-  const target = task.asOperator();
+  const target = await task.asOperator();
   const { name, dev, token = '' } = target.access;
   if (!line.has('endpoints') && name === undefined && !dev) line.refuse('--endpoints is missing');
   if (token === '') line.refuse('--token is missing: it is the secret EDGETCD_OPERATOR_TOKEN');

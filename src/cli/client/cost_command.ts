@@ -89,7 +89,7 @@ async function cost(task: Task): Promise<void> {
 async function namedOf(task: Task): Promise<NamedCost | null> {
   if (task.target.access.cluster !== undefined) return null;
   // Without the operator's token, the same target does not ask for a password again.
-  const target = task.environment['EDGETCD_OPERATOR_TOKEN'] ? task.asOperator() : task.target;
+  const target = task.environment['EDGETCD_OPERATOR_TOKEN'] ? await task.asOperator() : task.target;
   const countMax = task.line.isOn('all') ? Number.POSITIVE_INFINITY : NAMED_MAX;
   const named = await namedCost(await target.etcd(), countMax);
   if (named?.lacking) task.err.line(`the sums lack named clusters: ${named.lacking}`);

@@ -5,7 +5,7 @@ import { DEFAULT_CLUSTER } from '../../shared/api/printed_command.ts';
 import { accessOf, factsOf, givenLogin, listOfLogins, savedLogin } from '../access.ts';
 import type { Commands } from '../command.ts';
 import { checkOwner, findOwnerRoute } from '../endpoint_advice.ts';
-import { asFailure, badArguments, Exit, Failure } from '../failure.ts';
+import { badArguments, Failure } from '../failure.ts';
 import { socketUrl } from '../http_fetch.ts';
 import { chooseTarget } from '../logins/choose_target.ts';
 import { isSameTarget, type Login, type Profile } from '../logins/login.ts';
@@ -17,7 +17,7 @@ import {
   withoutLogin,
   writeProfiles,
 } from '../logins/profiles.ts';
-import type { Target } from '../target.ts';
+import { spareFor, type Target } from '../target.ts';
 import type { Task } from '../task.ts';
 import { hasTerminal, isConfirmed, loginOf, readSecret } from '../terminal.ts';
 
@@ -66,7 +66,7 @@ async function logout(task: Task): Promise<void> {
   if (name === undefined || more.length > 0) throw badArguments('logout needs one profile');
   const scopes = readProfiles(environment);
   const facts = factsOf(environment, '.', scopes);
-  const login = savedLogin(task, facts, name);
+  const { login } = savedLogin(task, facts, name);
   writeProfiles(environment, withoutLogin(scopes, login));
   err.line(`the profile ${name} is deleted${login.project ? ` in ${login.project.folder}` : ''}`);
   const others = facts.logins().saved.filter((each) => each !== login);
@@ -105,7 +105,9 @@ async function login(task: Task): Promise<void> {
   const done = `${name} is the current profile${here === null ? '' : ` in ${here}`}`;
   if (urls === undefined) {
     const scopes = readProfiles(environment);
-    const { profile } = savedLogin(task, factsOf(environment, '.', scopes), name);
+    const { login, spares } = savedLogin(task, factsOf(environment, '.', scopes), name);
+    const spare = await spareFor({ ...login.profile, spares }, task);
+    const profile = spare ? { ...login.profile, ...spare.credential } : login.profile;
     writeProfiles(environment, withLogin(scopes, place, name, profile));
     return err.line(done);
   }
@@ -209,16 +211,8 @@ async function asOwner(task: Task, target: Target, given: Profile): Promise<Prof
   }
 }
 
-/** Checks that the cluster responds and accepts the login. @throws EtcdError */
+/** The profile, if the cluster responds and accepts the login. @throws EtcdError */
 async function tried(target: Target, profile: Profile): Promise<Profile> {
-  const etcd = await target.etcd();
-  await etcd.maintenance.status().catch(async (error: unknown) => {
-    // The operator's token opens the list of named clusters, but not the deployment's own cluster.
-    if (target.access.token === undefined || asFailure(error)?.exit !== Exit.denied) throw error;
-    await etcd.clusters
-      .list()
-      .next()
-      .catch(() => Promise.reject(error));
-  });
+  await target.checkLogin();
   return profile;
 }

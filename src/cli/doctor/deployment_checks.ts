@@ -115,7 +115,7 @@ async function findUnsaved(client: DeploymentClient) {
 
 /** Counts the named clusters of which the buckets have no backup. It needs the operator token. */
 export async function checkNamedBackups(task: Task, report: Report): Promise<void> {
-  const operator = task.asOperator();
+  const operator = await task.asOperator();
   const { token } = operator.access;
   if (token === undefined) return;
   const client = new DeploymentClient(operator.urls, token, operator.fetch);

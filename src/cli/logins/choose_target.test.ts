@@ -275,7 +275,7 @@ it.each<[Partial<Profile>, Partial<Profile>, object]>([
   [{ user: 'root' }, { user: 'ann' }, { user: 'ann' }],
   [{ user: 'ann' }, { user: 'bob' }, { user: 'ann' }],
   [{ user: 'ann', password: 'old' }, { user: 'ann', password: 'new' }, { password: 'new' }],
-  [{ token: 'expired' }, { token: 'fresh' }, { token: 'fresh' }],
+  [{ token: 'first' }, { token: 'later' }, { token: 'first' }],
   [{ token: jwtOf('ann') }, { token: jwtOf('root') }, { token: jwtOf('ann') }],
 ])('a folder that may borrow %j and a later %j gets %j', (first, later, profile) => {
   const machine = new Machine(FOLDERS);

@@ -1,4 +1,4 @@
-import { isJwt, userOf } from '../../client/transport/tokens.ts';
+import { userOf } from '../../client/transport/tokens.ts';
 import { DEFAULT_CLUSTER } from '../../shared/api/printed_command.ts';
 import type { RunningDev } from '../dev_server.ts';
 import { hasEndpoint, isSameTarget, type Login, type Logins } from './login.ts';
@@ -30,7 +30,8 @@ export type Choice =
   | { readonly kind: 'endpoints' }
   /** `dev` is null if none runs in the folder. */
   | { readonly kind: 'dev'; readonly folder: string; readonly dev: RunningDev | null }
-  | { readonly kind: 'login'; readonly login: Login }
+  /** The spares are for the same cluster, in case it rejects the login's token. */
+  | { readonly kind: 'login'; readonly login: Login; readonly spares: readonly Login[] }
   | { readonly kind: 'refusal'; readonly choices: readonly Login[]; readonly dev?: RunningDev }
   | { readonly kind: 'unknown profile' };
 
@@ -134,22 +135,21 @@ function devOfLenders(usable: readonly Login[], { place, devs, projectIn }: Fact
 
 /** A usable login if all candidates name one cluster, which `--cluster` may choose. */
 function agreed({ usable, rivals }: Candidates, { cluster }: Flags): Choice {
-  const login = withFewestRights(narrow(usable, (it) => isFor(it, cluster)));
+  const [login, ...spares] = byFewestRights(narrow(usable, (it) => isFor(it, cluster)));
   const choices = [...usable, ...rivals];
   const targetOf = ({ profile }: Login) => ({ ...profile, cluster: cluster ?? profile.cluster });
   const isAgreed = login && choices.every((it) => isSameTarget(targetOf(it), targetOf(login)));
-  return isAgreed ? { kind: 'login', login } : { kind: 'refusal', choices };
+  return isAgreed ? { kind: 'login', login, spares } : { kind: 'refusal', choices };
 }
 
 /** Only the cluster knows the rights of two users, so the first stays, with its latest password. */
-function withFewestRights(logins: readonly Login[]): Login | undefined {
-  // Tokens expire, so they count as one user, unless they are JWTs that name theirs.
-  const whoIs = ({ profile: { user, token } }: Login) =>
-    user ?? (token && (isJwt(token) ? userOf(token) : 'a token'));
+function byFewestRights(logins: readonly Login[]): Login[] {
+  const whoIs = ({ profile: { user, token } }: Login) => user ?? (token && userOf(token));
   const readers = narrow(logins, ({ profile }) => profile.read_only);
   const users = narrow(narrow(readers, whoIs), ({ profile: { user = 'root' } }) => user !== 'root');
   const [first, ...later] = users.toSorted((a, b) => a.order - b.order);
-  return first && (later.findLast((it) => whoIs(it) === whoIs(first)) ?? first);
+  const best = first && (later.findLast((it) => whoIs(it) === whoIs(first)) ?? first);
+  return best ? [best, ...byFewestRights(logins.filter((it) => it !== best))] : [];
 }
 
 function isFor({ profile }: Login, cluster: string | undefined): boolean {

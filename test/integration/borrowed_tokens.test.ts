@@ -1,0 +1,103 @@
+import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import type { Profile } from '../../src/cli/logins/login.ts';
+import { type Scope, writeProfiles } from '../../src/cli/logins/profiles.ts';
+import { runHere, scratchDirectory } from '../support/cli/run.ts';
+import { builtModule } from '../support/testing/build.ts';
+
+/** A folder that may borrow two logins for one cluster, of which the first has a token. */
+
+const { createCluster } = await builtModule();
+const OPERATOR = 'the-secret-of-the-operator-0123456789abcdef';
+
+/** A cluster in which ann may only read. */
+async function start() {
+  const variables = { EDGETCD_OPERATOR_TOKEN: OPERATOR, EDGETCD_CLUSTERS: 'on' };
+  const cluster = await createCluster({ members: 1, variables });
+  const server = createServer(async (request, out) => {
+    const { method, headers, url } = request;
+    const init = { method, headers, body: (await text(request)) || null } as RequestInit;
+    const reply = await cluster.binding.fetch(`http://etcd${url}`, init);
+    const bytes = Buffer.from(await reply.arrayBuffer());
+    out.writeHead(reply.status, Object.fromEntries(reply.headers)).end(bytes);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => {
+    server.close().closeAllConnections();
+    return cluster.close();
+  });
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const lines = ['user add root:root', 'user add ann:ann', 'role add r', 'user grant-role ann r'];
+  for (const line of [...lines, 'role grant-permission r read key', 'auth enable']) {
+    expect(await runHere([...line.split(' '), '--endpoints', url])).toMatchObject({ code: 0 });
+  }
+  const tokenOf = async (name: string): Promise<string> => {
+    const init = { method: 'POST', body: JSON.stringify({ name, password: name }) };
+    return JSON.parse(await (await fetch(`${url}/v3/auth/authenticate`, init)).text()).token;
+  };
+  return { url, ann: await tokenOf('ann'), root: await tokenOf('root') };
+}
+
+/** Saves each login in a project of its own. @returns the exit code of a line outside of them */
+function borrowing(url: string, ...logins: readonly Partial<Profile>[]) {
+  const home = scratchDirectory();
+  const environment = { XDG_CONFIG_HOME: home };
+  const scopes = logins.map((login, order): [string, Scope] => {
+    const folder = join(home, `${order}`);
+    mkdirSync(folder);
+    writeFileSync(join(folder, 'wrangler.toml'), `name = "w${order}"`);
+    const profiles = { prod: { endpoints: [url], ...login } };
+    return [folder, { current: 'prod', profiles, stamps: { prod: { order } } }];
+  });
+  writeProfiles(environment, new Map(scopes));
+  const cwd = vi.spyOn(process, 'cwd').mockReturnValue(home);
+  onTestFinished(() => cwd.mockRestore());
+  return async (line: string) => (await runHere(line.split(' '), { environment })).code;
+}
+
+it('a later token gives a command no more rights while the first is valid', async () => {
+  const { url, ann, root } = await start();
+  const run = borrowing(url, { token: ann }, { token: root });
+  expect([await run('get key'), await run('put key 1')]).toEqual([0, 13]);
+  expect(await run(`put key 1 --token ${root}`)).toBe(0);
+});
+
+it('a token that has expired gives way to the next login', async () => {
+  const { url, ann, root } = await start();
+  const expired = { token: 'expired.1' };
+  const jwt = { token: `head.${btoa(JSON.stringify({ username: 'ann' }))}.signature` };
+  for (const [code, ...logins] of [
+    [0, expired, { token: root }],
+    [0, jwt, { token: root }],
+    [0, expired, { user: 'root', password: 'root' }],
+    [13, expired, { token: ann }, { token: root }],
+    [13, { ...expired, read_only: true }, { token: root }],
+  ] as const) {
+    const run = borrowing(url, ...logins);
+    expect([await run('get key'), await run('put key 1')]).toEqual([0, code]);
+  }
+  expect(await borrowing(url, expired, { token: root })('get key --token expired.1')).toBe(13);
+});
+
+it('login --as selects no token that has expired', async () => {
+  const { url, root } = await start();
+  const run = borrowing(url, { token: 'expired.1' }, { token: root });
+  expect([await run('login --as prod'), await run('put key 1')]).toEqual([0, 0]);
+});
+
+it("the operator's commands take the first secret that is valid", async () => {
+  const { url, ann } = await start();
+  for (const tokens of [
+    ['replaced', OPERATOR],
+    [OPERATOR, ann],
+  ]) {
+    const run = borrowing(url, ...tokens.map((token) => ({ token })));
+    const snapshot = `snapshot ${join(scratchDirectory(), 'a.db')}`;
+    expect([await run('cluster list'), await run(snapshot)]).toEqual([0, 0]);
+  }
+});
