@@ -21,6 +21,7 @@ const FOLDERS = {
   '/fork/apps/store': store('fork-store'),
   '/fork/apps/web': app('fork-web'),
   '/me/code/apps/wiki': store('wiki', { inode: 99 }),
+  '/site': app('site'),
   '/reused': store('wiki', { inode: 99 }),
   '/clone': store('blog', { account: 'ours', firstCommit: 'a' }),
   '/twin': store('blog', { account: 'ours', firstCommit: 'a' }),
@@ -213,6 +214,15 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
       'refuses: blog',
       PROD,
     ],
+  ],
+  'a common login for the cluster of another folder': [
+    ['login /home blog, login /blog blog', '/copy', 'blog'],
+    ['login /blog blog, login /home blog', '/copy', 'blog'],
+    ['0.4.0 /home blog, 0.5.0 /blog blog, move /blog /new', '/new', 'blog'],
+    ['0.4.0 /home blog, 0.5.0 /blog blog, move /blog /new', '/shop', 'refuses: blog'],
+    ['login /home blog, login /blog blog', '/namesake', 'refuses: blog'],
+    ['login /site other, login /home other', WIKI, 'other'],
+    ['login /site other, login /home other', '/shop', 'refuses: other'],
   ],
   'repositories with one history': [
     [`login ${STORE} store, login /blog blog`, '/worktree', 'store'],

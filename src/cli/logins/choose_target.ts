@@ -3,7 +3,17 @@ import { DEFAULT_CLUSTER } from '../../shared/api/printed_command.ts';
 import type { RunningDev } from '../dev_server.ts';
 import { hasEndpoint, isSameTarget, type Login, type Logins } from './login.ts';
 import type { Place, ProjectIn } from './project.ts';
-import { competes, contains, isClone, isNear, isOwn, isTied, mayBeOf } from './ties.ts';
+import {
+  competes,
+  contains,
+  isClone,
+  isNear,
+  isOwn,
+  isTied,
+  mayBeAppOf,
+  mayBeOf,
+  nameOf,
+} from './ties.ts';
 
 /** The one rule for the deployment that a command reaches. It reads nothing but its arguments. */
 
@@ -107,17 +117,19 @@ function candidatesOf(logins: readonly Login[], facts: Facts): Candidates {
   if (home === undefined) return { usable: logins, rivals: [] };
   // A Worker without members may use any cluster, so etcd's default would be a guess too.
   const mayBeMeant = (it: Login) =>
-    place.projects.some((each) => mayBeOf(each, it)) ||
-    (it.project?.hasMembers === false && it.project.repository === home.repository);
+    place.projects.some((each) => mayBeOf(each, it)) || mayBeAppOf(home, it);
   return { usable, rivals: home.hasMembers ? logins.filter(mayBeMeant) : logins };
 }
 
 /** Whether a Worker with members has only a common login whose cluster is another project's. */
 function areForeign(usable: readonly Login[], { place, logins, projectIn }: Facts): boolean {
-  if (!place.projects.at(-1)?.hasMembers || usable.some(({ project }) => project)) return false;
+  const home = place.projects.at(-1);
+  if (!home?.hasMembers || usable.some(({ project }) => project)) return false;
   const urls = usable.flatMap(({ profile }) => profile.endpoints);
   const owners = logins().saved.filter((it) => it.project && hasEndpoint(it.profile, urls));
-  return owners.length > 0 && !owners.some((it) => isTied(place, it, projectIn));
+  const mayBeOurs = (it: Login) =>
+    isTied(place, it, projectIn) || (mayBeOf(home, it) && nameOf(it) === home.worker);
+  return owners.some((it) => !mayBeAppOf(home, it)) && !owners.some(mayBeOurs);
 }
 
 /** The `dev` that a folder would pass with logins that are not its own. */

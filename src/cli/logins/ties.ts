@@ -5,15 +5,16 @@ import { areUnrelated, isSameFolder, type Place, type Project, type ProjectIn } 
 /** What ties a login to a folder. A fact that is unknown on either side is no match. */
 
 /** Whether the login was saved in this project's folder, under any name of it or of its Worker. */
-export function isOwn(here: Project, { project, isGone }: Login): boolean {
+export function isOwn(here: Project, login: Login): boolean {
+  const { project, isGone } = login;
   if (project === null) return false;
   if (!isGone) return project.folder === here.folder;
   if (isSameFolder(project, here)) return true;
   if (project.folder === here.folder) return shareHistory(project, here);
-  // Only the Worker's files have moved down. `init` names a Worker after its folder.
-  const { folder, worker = basename(folder), repository } = project;
+  // Only the Worker's files have moved down.
+  const { folder, repository } = project;
   const isBelow = contains(folder, here.folder) && (!repository || repository === here.repository);
-  return isBelow && worker === here.worker && !areUnrelated(project, here);
+  return isBelow && nameOf(login) === here.worker && !areUnrelated(project, here);
 }
 
 /** Whether this is the login's Worker in another folder. An account has one Worker of a name. */
@@ -42,6 +43,13 @@ export function mayBeOf(here: Project, { project, isGone }: Login): boolean {
   if (project.folder === here.folder) return true;
   return project.worker === here.worker && !areUnrelated(project, here);
 }
+
+/** Whether the login's Worker has no members, and is in this repository or like this one in none. */
+export const mayBeAppOf = (here: Project, { project }: Login) =>
+  project?.hasMembers === false && project.repository === here.repository;
+
+/** Of the login's Worker. `init` names one after its folder. */
+export const nameOf = ({ project: it }: Login) => it && (it.worker ?? basename(it.folder));
 
 /** Whether the login's project is in this repository, or was before the repository moved. */
 export function isInRepository(place: Place, { project, isGone }: Login): boolean {
