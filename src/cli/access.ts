@@ -12,7 +12,7 @@ import { ALL_MEMBERS, variableFor } from './global_flags.ts';
 import { type Choice, chooseTarget, type Facts } from './logins/choose_target.ts';
 import { isSameTarget, type Login, type Logins, type Profile } from './logins/login.ts';
 import { loginsIn, readProfiles, type Scopes } from './logins/profiles.ts';
-import { placeAt, projectAt } from './logins/project.ts';
+import { placeAt } from './logins/project.ts';
 import type { Parsed } from './parsed.ts';
 
 /** How to reach a cluster. It has a name if a saved profile is a part of it. */
@@ -108,7 +108,6 @@ export function factsOf(environment: Environment, directory = '.', scopes?: Scop
     place: placeAt(folder, isHome),
     logins: () => (logins ??= loginsIn(scopes ?? readProfiles(environment))),
     devs: (folders) => findDevServers(folders, environment),
-    projectIn: projectAt,
   };
 }
 

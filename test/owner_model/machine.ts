@@ -36,7 +36,8 @@ export class Machine {
     this.#place(folder).projects.find((each) => each.folder === folder) ?? null;
 
   #place(folder: string): Place {
-    if (folder === '/') return { folder, repository: null, projects: [] };
+    const projectIn = this.#projectIn;
+    if (folder === '/') return { folder, repository: null, projects: [], projectIn };
     const known = this.#places.get(folder);
     if (known) return known;
     const [above, own = {}] = [this.#place(dirname(folder)), this.#folders.get(folder)];
@@ -44,7 +45,8 @@ export class Machine {
     const where = { folder, repository, firstCommit: own.firstCommit ?? above.firstCommit };
     const projects = own.worker ? [{ hasMembers: false, ...own, ...where }] : [];
     const around = own.hasMembers ? [] : above.projects;
-    const place = { ...where, isHome: folder === '/me', projects: [...projects, ...around] };
+    const isHome = folder === '/me';
+    const place = { ...where, isHome, projects: [...projects, ...around], projectIn };
     this.#places.set(folder, place);
     return place;
   }
@@ -53,7 +55,7 @@ export class Machine {
     const projectIn = this.#projectIn;
     const logins = () => (this.#logins ??= loginsIn(merged(this.#shared, this.#copy), projectIn));
     const devs = () => this.#devs;
-    return chooseTarget(flags, { place: this.#place(folder), logins, devs, projectIn });
+    return chooseTarget(flags, { place: this.#place(folder), logins, devs });
   }
 
   /** Such as `login FOLDER URL [NAME]`, or that with a release for the first word. */
@@ -70,8 +72,8 @@ export class Machine {
     };
     const profile = { endpoints: [word], ...more };
     const steps: Record<string, () => unknown> = {
-      login: () => save(withLogin(scopes, place, name, profile, this.#projectIn)),
-      switch: () => save(withLogin(scopes, place, word, named().profile, this.#projectIn)),
+      login: () => save(withLogin(scopes, place, name, profile)),
+      switch: () => save(withLogin(scopes, place, word, named().profile)),
       logout: () => save(withoutLogin(scopes, named())),
       '0.4.0': () => {
         this.#shared = { current: name, profiles: { ...this.#shared.profiles, [name]: profile } };

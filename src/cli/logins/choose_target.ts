@@ -2,7 +2,7 @@ import { userOf } from '../../client/transport/tokens.ts';
 import { DEFAULT_CLUSTER } from '../../shared/api/printed_command.ts';
 import type { RunningDev } from '../dev_server.ts';
 import { hasEndpoint, isSameTarget, type Login, type Logins } from './login.ts';
-import type { Place, ProjectIn } from './project.ts';
+import type { Place } from './project.ts';
 import {
   competes,
   contains,
@@ -32,7 +32,6 @@ export interface Facts {
   readonly logins: () => Logins;
   /** Those in the folders, and all others of the user. The preferred one comes first. */
   readonly devs: (folders: readonly string[]) => readonly RunningDev[];
-  readonly projectIn: ProjectIn;
 }
 
 export type Choice =
@@ -69,8 +68,7 @@ export function chooseTarget(flags: Flags, facts: Facts): Choice {
   const { usable, rivals } = candidatesOf(logins().current, facts);
   const choices = [...usable, ...rivals];
   const dev = isRemote || choices.length === 0 ? undefined : devOfLenders(usable, facts);
-  if (dev) return { kind: 'refusal', choices, dev };
-  if (areForeign(usable, facts)) return { kind: 'refusal', choices };
+  if (dev || areForeign(usable, facts)) return { kind: 'refusal', choices, ...(dev && { dev }) };
   return choices.length > 0 ? agreed({ usable, rivals }, flags) : { kind: 'endpoints' };
 }
 
@@ -97,51 +95,48 @@ function nearestWith(logins: readonly Login[], { projects }: Place) {
   );
 }
 
-function candidatesOf(logins: readonly Login[], facts: Facts): Candidates {
-  const { place, projectIn } = facts;
+function candidatesOf(logins: readonly Login[], { place, logins: all }: Facts): Candidates {
   const here = nearestWith(logins, place);
   const own = logins.filter((it) => here && isOwn(here, it));
   if (here && own.length > 0) {
     // Earlier releases recorded no folder, so only its cluster shows where a login was typed.
-    const known = facts.logins().saved.filter((it) => isOwn(here, it));
+    const known = all().saved.filter((it) => isOwn(here, it));
     const mayBeTypedHere = ({ project, repository, profile }: Login) =>
       !project && repository === undefined && known.some((it) => isSameTarget(it.profile, profile));
     const isRival = (it: Login, mine: Login) =>
       it.order > mine.order && (competes(it, mine, here, place) || mayBeTypedHere(it));
     return { usable: own, rivals: logins.filter((it) => own.every((mine) => isRival(it, mine))) };
   }
-  const usable = logins.filter((it) => isTied(place, it, projectIn));
-  const isRival = (it: Login) => isNear(place, it, projectIn);
-  if (usable.length > 0) return { usable, rivals: logins.filter(isRival) };
+  const usable = logins.filter((it) => isTied(place, it));
+  if (usable.length > 0) return { usable, rivals: logins.filter((it) => isNear(place, it)) };
   const home = place.projects.at(-1);
   if (home === undefined) return { usable: logins, rivals: [] };
   // A Worker without members may use any cluster, so etcd's default would be a guess too.
   const mayBeMeant = (it: Login) =>
-    place.projects.some((each) => mayBeOf(each, it)) || mayBeAppOf(home, it);
-  return { usable, rivals: home.hasMembers ? logins.filter(mayBeMeant) : logins };
+    !home.hasMembers || mayBeAppOf(home, it) || place.projects.some((each) => mayBeOf(each, it));
+  return { usable, rivals: logins.filter(mayBeMeant) };
 }
 
 /** Whether a Worker with members has only a common login whose cluster is another project's. */
-function areForeign(usable: readonly Login[], { place, logins, projectIn }: Facts): boolean {
+function areForeign(usable: readonly Login[], { place, logins }: Facts): boolean {
   const home = place.projects.at(-1);
   if (!home?.hasMembers || usable.some(({ project }) => project)) return false;
   const urls = usable.flatMap(({ profile }) => profile.endpoints);
   const owners = logins().saved.filter((it) => it.project && hasEndpoint(it.profile, urls));
-  const mayBeOurs = (it: Login) =>
-    isTied(place, it, projectIn) || (mayBeOf(home, it) && nameOf(it) === home.worker);
-  return owners.some((it) => !mayBeAppOf(home, it)) && !owners.some(mayBeOurs);
+  const mayBeOriginal = (it: Login) => mayBeOf(home, it) && nameOf(it.project) === home.worker;
+  if (owners.some((it) => isTied(place, it) || mayBeOriginal(it))) return false;
+  return !owners.every((it) => mayBeAppOf(home, it));
 }
 
 /** The `dev` that a folder would pass with logins that are not its own. */
-function devOfLenders(usable: readonly Login[], { place, devs, projectIn }: Facts) {
+function devOfLenders(usable: readonly Login[], { place, devs }: Facts) {
   const nearest = nearestWith(usable, place);
   if (nearest && usable.some((it) => isOwn(nearest, it))) return undefined;
   return devs(usable.flatMap(({ project }) => project?.folder ?? [])).find(({ folder }) => {
     if (contains(folder, place.folder) && !place.projects.at(-1)?.hasMembers) return true;
-    const there = projectIn(folder);
-    const isCopy = (it: Login) =>
-      there?.repository === place.repository && isClone(there, it, projectIn);
-    return there && usable.some((it) => isOwn(there, it) || isCopy(it));
+    const there = place.projectIn(folder);
+    const isHere = there?.repository === place.repository;
+    return there && usable.some((it) => isOwn(there, it) || (isHere && isClone(there, it, place)));
   });
 }
 

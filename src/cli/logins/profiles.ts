@@ -1,4 +1,4 @@
-import { chmodSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { Environment } from '../../shared/lib/command.ts';
@@ -45,13 +45,8 @@ export function readProfiles(environment: Environment): Scopes {
 }
 
 function readFile(path: string): ProfilesFile | null {
-  let text: string;
-  try {
-    text = readFileSync(path, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
-    throw error;
-  }
+  if (!statSync(path, { throwIfNoEntry: false })) return null;
+  const text = readFileSync(path, 'utf8');
   try {
     return { ...JSON.parse(text) };
   } catch {
@@ -143,11 +138,7 @@ function meaningsOf(scopes: Scopes, folder: string | null, name: string): Profil
   return folder === null ? [...scopes.keys()].flatMap((each) => savedIn(each) ?? []) : [];
 }
 
-function whereOf(
-  folder: string | null,
-  recorded: Project | undefined,
-  projectIn: typeof projectAt,
-): Pick<Login, 'project' | 'isGone'> {
+function whereOf(folder: string | null, recorded: Project | undefined, projectIn = projectAt) {
   if (folder === null) return { project: null, isGone: false };
   const now = projectIn(folder, recorded);
   const isStill = (was: Project, is: Project) =>
@@ -157,14 +148,9 @@ function whereOf(
 }
 
 /** Makes the profile the current one of the place. */
-export function withLogin(
-  before: Scopes,
-  { projects: [project], repository, folder: typedIn, isHome }: Place,
-  name: string,
-  profile: Profile,
-  projectIn = projectAt,
-): Scopes {
-  const scopes = new Map(before);
+export function withLogin(before: Scopes, place: Place, name: string, profile: Profile): Scopes {
+  const { repository, folder: typedIn, isHome, projectIn } = place;
+  const [scopes, project] = [new Map(before), place.projects[0]];
   const folder = project?.folder ?? null;
   const { saved, current } = loginsIn(before, projectIn);
   const gone = [...saved, ...current].filter(({ isGone }) => isGone);

@@ -3,27 +3,30 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import {
   CONFIGURATIONS,
-  projectOf,
   TYPED_CONFIGURATION,
   typedName,
 } from '../../node/common/wrangler_files.ts';
 import { parseConfiguration } from '../../shared/wrangler/read_file.ts';
 
-/** The folder of a Worker, and the facts that stay the same when it is moved or cloned. */
-export interface Project {
+/** A folder, and the facts of its git repository. */
+export interface Site {
   readonly folder: string;
-  /** The root of its git repository; null if it is in none. */
+  /** The root; null if the folder is in no repository. */
   readonly repository: string | null;
-  /** The Worker has a cluster of its own. */
-  readonly hasMembers: boolean;
-  readonly worker?: string | undefined;
-  readonly account?: string | undefined;
   /** Tells apart two repositories that give their Workers the same name. */
   readonly firstCommit?: string | undefined;
   /** Where git fetches from. It stands in for the first commit, which a shallow clone lacks. */
   readonly origin?: string | undefined;
-  /** The paths of all Workers that git tracks in its repository. */
+  /** Those of all Workers that git tracks. */
   readonly paths?: () => readonly string[];
+}
+
+/** The folder of a Worker, and the facts that stay the same when it is moved or cloned. */
+export interface Project extends Site {
+  /** The Worker has a cluster of its own. */
+  readonly hasMembers: boolean;
+  readonly worker?: string | undefined;
+  readonly account?: string | undefined;
   /** Tells a folder that was moved from a clone. */
   readonly inode?: number | undefined;
   /** A new folder may get the inode of a deleted one. Release 0.6.0 has not recorded this. */
@@ -32,15 +35,14 @@ export interface Project {
   readonly services?: readonly string[] | undefined;
 }
 
-export type ProjectIn = typeof projectAt;
-type GitFact = 'firstCommit' | 'origin' | 'paths';
-
 /** Where a command runs. */
-export interface Place extends Pick<Project, 'folder' | 'repository' | GitFact> {
+export interface Place extends Site {
   /** The user's home contains most projects, so a login there says nothing about any of them. */
   readonly isHome?: boolean;
   /** Those that contain the folder, from the nearest one to the first with members. */
   readonly projects: readonly Project[];
+  /** What is in another folder now. */
+  readonly projectIn: typeof projectAt;
 }
 
 export function isSameFolder(was: Project, is: Project): boolean {
@@ -63,6 +65,7 @@ interface Section {
 }
 
 const FILES = [...CONFIGURATIONS, TYPED_CONFIGURATION];
+const LIST_FILES = `ls-files -z *${FILES.join(' *')}`;
 const MEMBER_BINDING = 'MEMBER';
 const MEMBER_CLASS = 'EtcdMember';
 
@@ -71,14 +74,14 @@ export function projectAt(folder: string, was?: Project): Project | null {
   const path = FILES.map((name) => join(folder, name)).find(existsSync);
   if (path === undefined) return null;
   const { ino: inode, birthtimeMs: createdMs } = statSync(folder);
-  return Object.assign(folderAt(folder, was), { inode, createdMs }, workerIn(path));
+  return Object.assign(siteAt(folder, was), { inode, createdMs }, workerIn(path));
 }
 
 export function placeAt(folder: string, isHome: boolean): Place {
-  return Object.assign(folderAt(folder), { isHome, projects: projectsAround(folder) });
+  return Object.assign(siteAt(folder), { isHome, projects: around(folder), projectIn: projectAt });
 }
 
-function folderAt(folder: string, was?: Project): Omit<Place, 'projects'> {
+function siteAt(folder: string, was?: Project): Site {
   const repository = repositoryOf(folder);
   // Few commands need git, which takes a while in a long history.
   const answers: Record<string, string> = {};
@@ -86,10 +89,7 @@ function folderAt(folder: string, was?: Project): Omit<Place, 'projects'> {
   return {
     folder,
     repository,
-    paths: () =>
-      ask(`ls-files -z *${FILES.join(' *')}`)
-        .split('\0')
-        .map(dirname),
+    paths: () => ask(LIST_FILES).split('\0').map(dirname),
     get firstCommit() {
       if (was?.firstCommit && ask(`cat-file -t ${was.firstCommit}`)) return was.firstCommit;
       const isWhole = ask('rev-parse --is-shallow-repository') === 'false';
@@ -103,13 +103,10 @@ function folderAt(folder: string, was?: Project): Omit<Place, 'projects'> {
   };
 }
 
-function projectsAround(directory: string): Project[] {
-  const folder = projectOf(directory);
-  const project = folder === null ? null : projectAt(folder);
-  if (project === null) return [];
-  const above = dirname(project.folder);
-  const isLast = project.hasMembers || above === project.folder;
-  return [project, ...(isLast ? [] : projectsAround(above))];
+function around(folder: string): Project[] {
+  const [project, above] = [projectAt(folder), dirname(folder)];
+  const outer = project?.hasMembers || above === folder ? [] : around(above);
+  return project ? [project, ...outer] : outer;
 }
 
 function repositoryOf(folder: string): string | null {

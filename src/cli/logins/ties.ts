@@ -1,24 +1,22 @@
 import { basename, dirname, join, relative, sep } from 'node:path';
 import type { Login } from './login.ts';
-import { areUnrelated, isSameFolder, type Place, type Project, type ProjectIn } from './project.ts';
+import { areUnrelated, isSameFolder, type Place, type Project, type Site } from './project.ts';
 
 /** What ties a login to a folder. A fact that is unknown on either side is no match. */
 
 /** Whether the login was saved in this project's folder, under any name of it or of its Worker. */
-export function isOwn(here: Project, login: Login): boolean {
-  const { project, isGone } = login;
-  if (project === null) return false;
-  if (!isGone) return project.folder === here.folder;
+export function isOwn(here: Project, { project, isGone }: Login): boolean {
+  if (project === null || !isGone) return project?.folder === here.folder;
   if (isSameFolder(project, here)) return true;
   if (project.folder === here.folder) return shareHistory(project, here);
   // Only the Worker's files have moved down.
   const { folder, repository } = project;
   const isBelow = contains(folder, here.folder) && (!repository || repository === here.repository);
-  return isBelow && nameOf(login) === here.worker && !areUnrelated(project, here);
+  return isBelow && nameOf(project) === here.worker && !areUnrelated(project, here);
 }
 
 /** Whether this is the login's Worker in another folder. An account has one Worker of a name. */
-export function isClone(here: Project, login: Login, projectIn: ProjectIn): boolean {
+export function isClone(here: Project, login: Login, place: Place): boolean {
   const { project, isGone } = login;
   if (project?.worker === undefined || project.worker !== here.worker) return false;
   if (areUnrelated(project, here)) return false;
@@ -28,28 +26,27 @@ export function isClone(here: Project, login: Login, projectIn: ProjectIn): bool
   if (shareHistory(project, here)) {
     // The path counts only in a repository that has two Workers of the name.
     const isTwin = (it: Project) => it.worker === here.worker && it.folder !== here.folder;
-    return pathOf(project) === pathOf(here) || !workersIn(here, project, projectIn).some(isTwin);
+    return pathOf(project) === pathOf(here) || !workersIn(here, project, place).some(isTwin);
   }
   // A login from before `git init` has no history, but a clone records the folder of its source.
   const source = here.origin && join(here.origin, pathOf(here));
-  const there = source && projectIn(source);
+  const there = source && place.projectIn(source);
   return there ? isOwn(there, login) : source === project.folder;
 }
 
 /** Whether no fact tells the projects apart. Release 0.5.0 has recorded only a folder's path. */
 export function mayBeOf(here: Project, { project, isGone }: Login): boolean {
-  if (project === null) return false;
-  if (project.worker === undefined) return isGone;
+  if (project?.worker === undefined) return isGone;
   if (project.folder === here.folder) return true;
   return project.worker === here.worker && !areUnrelated(project, here);
 }
 
-/** Whether the login's Worker has no members, and is in this repository or like this one in none. */
+/** Whether the login's Worker has no members, and both are in one repository or in none. */
 export const mayBeAppOf = (here: Project, { project }: Login) =>
   project?.hasMembers === false && project.repository === here.repository;
 
-/** Of the login's Worker. `init` names one after its folder. */
-export const nameOf = ({ project: it }: Login) => it && (it.worker ?? basename(it.folder));
+/** The name of the Worker. `init` names one after its folder. */
+export const nameOf = (it: Project | null) => it && (it.worker ?? basename(it.folder));
 
 /** Whether the login's project is in this repository, or was before the repository moved. */
 export function isInRepository(place: Place, { project, isGone }: Login): boolean {
@@ -59,37 +56,35 @@ export function isInRepository(place: Place, { project, isGone }: Login): boolea
 }
 
 /** Whether a folder without a login of its own may use this one. */
-export function isTied(place: Place, login: Login, projectIn: ProjectIn): boolean {
+export function isTied(place: Place, login: Login): boolean {
   const [{ project }, home] = [login, place.projects.at(-1)];
   if (project === null) return true;
-  const isItsWorker = (it: Project) => isOwn(it, login) || isClone(it, login, projectIn);
+  const isItsWorker = (it: Project) => isOwn(it, login) || isClone(it, login, place);
   if (place.projects.some(isItsWorker)) return true;
   // Each Worker with members has a cluster of its own.
   if (home?.hasMembers && project.hasMembers) return false;
   if (home?.account && project.account && home.account !== project.account) return false;
   if (place.repository !== null) {
-    const isInside = isInRepository(place, login);
-    if (project.repository === place.repository) return isInside;
-    if (home?.hasMembers && !isInside) return false;
+    if (project.repository === place.repository) return isInRepository(place, login);
+    if (home?.hasMembers && !isInRepository(place, login)) return false;
     // Repositories from one template share their history too, but have other Workers.
-    return workersIn(place, project, projectIn).some(isItsWorker);
+    return workersIn(place, project, place).some(isItsWorker);
   }
   if (home === undefined || project.repository !== null) return false;
   // Without git, only their folders and a service binding show that two Workers belong together.
   if (contains(home.folder, project.folder)) return true;
-  const beside = projectIn(join(dirname(home.folder), basename(project.folder)));
+  const beside = place.projectIn(join(dirname(home.folder), basename(project.folder)));
   return beside !== null && isOwn(beside, login) && (binds(home, beside) || binds(beside, home));
 }
 
 /** Whether the folder may mean this login, although it must not use it without a tie. */
-export function isNear(place: Place, login: Login, projectIn: ProjectIn): boolean {
+export function isNear(place: Place, login: Login): boolean {
   const { project, isGone } = login;
   if (isInRepository(place, login) || place.projects.some((it) => mayBeOf(it, login))) return true;
   // A copy of its repository has the Worker at the same path, from one of the folders around.
-  for (let root = place.folder; project?.repository && root !== dirname(root); ) {
-    const there = projectIn(join(root, pathOf(project)));
+  for (let at = place.folder; project?.repository && at !== dirname(at); at = dirname(at)) {
+    const there = place.projectIn(join(at, pathOf(project)));
     if (there?.repository === place.repository && mayBeOf(there, login)) return true;
-    root = dirname(root);
   }
   if (place.repository !== null) return isGone && project?.worker === undefined;
   // Without git, any folder around a project may be the root of its monorepo.
@@ -116,20 +111,17 @@ export function contains(folder: string, path: string): boolean {
   return `${path}${sep}`.startsWith(`${folder}${sep}`);
 }
 
-function shareHistory(one: Place | Project, other: Project): boolean {
+function shareHistory(one: Site, other: Site): boolean {
   if (one.firstCommit && other.firstCommit) return one.firstCommit === other.firstCommit;
   if (one.repository === other.origin) return true;
   return one.origin !== undefined && [other.origin, other.repository].includes(one.origin);
 }
 
-/** Those of the repository. Git may ignore the file of the one at the project's path. */
-function workersIn({ repository, paths }: Place | Project, project: Project, projectIn: ProjectIn) {
+/** The Workers of a repository. Git may ignore the file of the one at the project's path. */
+function workersIn({ repository, paths }: Site, project: Project, { projectIn }: Place) {
   const all = [pathOf(project), ...(paths?.() ?? [])];
   return all.flatMap((path) => (repository && projectIn(join(repository, path))) || []);
 }
 
 const pathOf = ({ repository, folder }: Project) => relative(repository ?? folder, folder);
-
-function binds({ services = [] }: Project, { worker }: Project): boolean {
-  return worker !== undefined && services.includes(worker);
-}
+const binds = (one: Project, { worker = '' }: Project) => !!one.services?.includes(worker);
