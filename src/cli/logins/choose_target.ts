@@ -45,7 +45,7 @@ export type Choice =
   | { readonly kind: 'unknown profile' };
 
 /** The logins that a folder may use, and those that can only make its commands refuse. */
-type Candidates = Readonly<Record<'usable' | 'rivals', readonly Login[]>>;
+type Candidates = { readonly usable: readonly Login[]; readonly rivals: Login[] };
 
 export function chooseTarget(flags: Flags, facts: Facts): Choice {
   const { endpoints = [], profile: name = null, isLocal, isRemote } = flags;
@@ -66,6 +66,7 @@ export function chooseTarget(flags: Flags, facts: Facts): Choice {
   // The password of the current profile must not go to other endpoints.
   if (isGiven) return { kind: 'endpoints' };
   const { usable, rivals } = candidatesOf(logins().current, facts);
+  if (usable.some(({ project }) => !project)) rivals.push(...lastAtRoot(place, logins()));
   const choices = [...usable, ...rivals];
   const dev = isRemote || choices.length === 0 ? undefined : devOfLenders(usable, facts);
   if (dev || areForeign(usable, facts)) return { kind: 'refusal', choices, ...(dev && { dev }) };
@@ -85,7 +86,7 @@ function namedLogin(name: string, flags: Flags, facts: Facts): Choice {
   const namesWorker = ({ project }: Login) =>
     `-${name}-`.includes(`-${project?.worker}-`) && project?.worker !== projects[0]?.worker;
   const isNamed = atUrl.length > 0 || named.every(namesWorker);
-  return agreed({ usable: isNamed ? logins : [], rivals: logins }, flags);
+  return agreed({ usable: isNamed ? logins : [], rivals: [...logins] }, flags);
 }
 
 /** The nearest project that has one of these logins, or may be a copy of one that has. */
@@ -115,6 +116,12 @@ function candidatesOf(logins: readonly Login[], { place, logins: all }: Facts): 
   const mayBeMeant = (it: Login) =>
     !home.hasMembers || mayBeAppOf(home, it) || place.projects.some((each) => mayBeOf(each, it));
   return { usable, rivals: logins.filter(mayBeMeant) };
+}
+
+/** The repository's last login if that is common, even after one elsewhere has become current. */
+function lastAtRoot({ repository }: Place, { saved, current }: Logins): Login[] {
+  const typed = [...saved, ...current].filter((it) => repository && it.repository === repository);
+  return typed.filter((it) => !it.project && typed.every(({ order }) => order <= it.order));
 }
 
 /** Whether a Worker with members has only a common login whose cluster is another project's. */
@@ -159,9 +166,7 @@ function byFewestRights(logins: readonly Login[]): Login[] {
   return best ? [best, ...byFewestRights(logins.filter((it) => it !== best))] : [];
 }
 
-function isFor({ profile }: Login, cluster: string | undefined): boolean {
-  return (profile.cluster ?? DEFAULT_CLUSTER) === cluster;
-}
+const isFor = (it: Login, cluster?: string) => (it.profile.cluster ?? DEFAULT_CLUSTER) === cluster;
 
 /** Those that meet the condition, or all if none does. */
 function narrow(logins: readonly Login[], is: (login: Login) => unknown): readonly Login[] {

@@ -77,9 +77,8 @@ export function projectAt(folder: string, was?: Project): Project | null {
   return Object.assign(siteAt(folder, was), { inode, createdMs }, workerIn(path));
 }
 
-export function placeAt(folder: string, isHome: boolean): Place {
-  return Object.assign(siteAt(folder), { isHome, projects: around(folder), projectIn: projectAt });
-}
+export const placeAt = (folder: string, isHome: boolean): Place =>
+  Object.assign(siteAt(folder), { isHome, projects: around(folder), projectIn: projectAt });
 
 function siteAt(folder: string, was?: Project): Site {
   const repository = repositoryOf(folder);

@@ -18,8 +18,7 @@ export function isOwn(here: Project, { project, isGone }: Login): boolean {
 /** Whether this is the login's Worker in another folder. An account has one Worker of a name. */
 export function isClone(here: Project, login: Login, place: Place): boolean {
   const { project, isGone } = login;
-  if (project?.worker === undefined || project.worker !== here.worker) return false;
-  if (areUnrelated(project, here)) return false;
+  if (!here.worker || project?.worker !== here.worker || areUnrelated(project, here)) return false;
   if (here.account && project.account) return true;
   const isBeside = project.repository === here.repository;
   if (isGone && isBeside && contains(here.folder, project.folder)) return true;
@@ -58,9 +57,8 @@ export function isInRepository(place: Place, { project, isGone }: Login): boolea
 /** Whether a folder without a login of its own may use this one. */
 export function isTied(place: Place, login: Login): boolean {
   const [{ project }, home] = [login, place.projects.at(-1)];
-  if (project === null) return true;
   const isItsWorker = (it: Project) => isOwn(it, login) || isClone(it, login, place);
-  if (place.projects.some(isItsWorker)) return true;
+  if (project === null || place.projects.some(isItsWorker)) return true;
   // Each Worker with members has a cluster of its own.
   if (home?.hasMembers && project.hasMembers) return false;
   if (home?.account && project.account && home.account !== project.account) return false;
@@ -107,9 +105,7 @@ export function competes(login: Login, own: Login, here: Project, place: Place):
   return repository === here.repository || (hasRoot && before.repository !== here.repository);
 }
 
-export function contains(folder: string, path: string): boolean {
-  return `${path}${sep}`.startsWith(`${folder}${sep}`);
-}
+export const contains = (folder: string, path: string) => (path + sep).startsWith(folder + sep);
 
 function shareHistory(one: Site, other: Site): boolean {
   if (one.firstCommit && other.firstCommit) return one.firstCommit === other.firstCommit;
