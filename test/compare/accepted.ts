@@ -87,30 +87,6 @@ export const ACCEPTED: readonly Accepted[] = [
   },
   {
     part: 'programs',
-    against: ['32497df', '063c0e8', '9fdbef1'],
-    figures: ['slowest ms', 'awake ms'],
-    when: ({ workload, calls, earlier, later, billRatio }) =>
-      workload === 'token-bucket' && calls > 20 && later - earlier <= 3_500 && billRatio <= 1.1,
-    reason:
-      'A member spreads the retries of a large burst, so that they do not fill it. It cannot know ' +
-      'that most of them will find the bucket empty and write nothing.',
-  },
-  {
-    part: 'programs',
-    against: ['9fdbef1'],
-    figures: ['requests', 'slowest ms', 'awake ms'],
-    when: ({ workload, own, parallel, calls, keys, figure, earlier, later }) =>
-      ['update', 'cart'].includes(workload) &&
-      (own === 'nothing' ? calls : parallel) > keys &&
-      (figure === 'requests'
-        ? later - earlier <= calls / (own === 'nothing' ? 3 : 1)
-        : later <= 3 * earlier),
-    reason:
-      'A client with a lasting line of updates reads the key again in every third turn, and in ' +
-      'each beside a rival. That leaves a gap for the updates of other clients.',
-  },
-  {
-    part: 'programs',
     against: ['9fdbef1'],
     figures: ['slowest ms', 'awake ms'],
     when: ({ workload, bystander, own, earlier, later, billRatio }) =>
@@ -182,30 +158,6 @@ export const ACCEPTED: readonly Accepted[] = [
     reason:
       'A login has all of its timeout. So a member serves a burst of them in order, and the ' +
       'newest waits for all others.',
-  },
-  {
-    part: 'programs',
-    against: ['9fdbef1'],
-    figures: ['failed calls'],
-    when: ({ workload, own, fault, faultMs, calls, earlier, later }) =>
-      ['update', 'cart'].includes(workload) &&
-      own === 'nothing' &&
-      fault !== 'none' &&
-      faultMs > 5_000 &&
-      later - earlier <= calls / 25,
-    reason:
-      'A client near the limit of its key has a longer line, because some turns read. An outage ' +
-      'of over half of the timeout then ends a few more of its calls.',
-  },
-  {
-    part: 'programs',
-    against: ['9fdbef1'],
-    figures: ['failed calls'],
-    when: ({ fault, isCold, parallel, earlier, later }) =>
-      fault === 'deploy' && isCold && parallel > 6 && earlier > 0 && later <= parallel,
-    reason:
-      'For two minutes after a cluster has enabled authentication, it repeats no lost write of a ' +
-      'new client. A deploy then cuts all writes of a batch, and not only those of six connections.',
   },
   {
     part: 'programs',

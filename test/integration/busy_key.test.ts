@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { Code, Etcd } from '../../src/client/index.ts';
-import { seededPrng } from '../../src/shared/lib/prng.ts';
 import { boundGateway, boundSite, visitBusyKey } from '../support/testing/busy_key.ts';
 import { run } from '../support/testing/stalls.ts';
 
@@ -18,44 +17,19 @@ it.each([1, 3])('an overloaded key goes on changing, and refuses the excess (%i)
   }),
 );
 
-it.each([
-  [100, 0],
-  [10, 50],
-])('a busy client gives way to one %i ms away that computes for %i ms', (tripMs, computeMs) =>
+it('a burst at a token bucket ends soon after the bucket is empty', () =>
   run(boundSite(1), async (slow) => {
-    const job = new Etcd({ binding: await boundGateway(slow, Etcd) });
-    const other = new Etcd({ binding: await boundGateway(slow, Etcd, tripMs) });
-    let served = 0;
-    const work = async () => {
-      while (served < 4) await job.update('totals', () => 'job');
+    const binding = await boundGateway(slow, Etcd);
+    await new Etcd({ binding }).put('tokens', 3);
+    const startMs = Date.now();
+    const take = async () => {
+      await slow.sleep(0);
+      await new Etcd({ binding }).update('tokens', (kv) =>
+        kv?.number() ? kv.number() - 1 : undefined,
+      );
     };
-    const visit = async () => {
-      for (; served < 4; served++) {
-        await slow.sleep(300);
-        const kv = await other.update('totals', () => slow.sleep(computeMs).then(() => 'other'));
-        expect(kv?.string()).toBe('other');
-      }
-    };
-    await Promise.all([work(), work(), work(), work(), visit()]);
-  }),
-);
-
-it('a distant client that updates now and then hardly delays a busy one', () =>
-  run(boundSite(1), async (slow) => {
-    const near = new Etcd({ binding: await boundGateway(slow, Etcd, 4) });
-    const far = new Etcd({ binding: await boundGateway(slow, Etcd, 150) });
-    const prng = seededPrng(1);
-    const timesMs = (etcd: Etcd, count: number) => {
-      const update = async () => {
-        await slow.sleep(Math.round(15_000 * prng.next()));
-        const startMs = Date.now();
-        await etcd.update('totals', (kv) => (kv?.number() ?? 0) + 1);
-        return Date.now() - startMs;
-      };
-      return Promise.all(Array.from({ length: count }, update));
-    };
-    const [own] = await Promise.all([timesMs(near, 180), timesMs(far, 7)]);
-    expect(own.filter((ms) => ms > 1_000).length).toBeLessThan(own.length / 10);
+    await Promise.all(Array.from({ length: 60 }, take));
+    expect(Date.now() - startMs).toBeLessThan(400);
   }));
 
 it('a lost transaction needs the permission for its write, and writes no row', () =>

@@ -4,6 +4,7 @@ import { Code, deadlineExceeded, EtcdError } from '../error.ts';
 import { type Limits, nowMs, sleep } from '../limits.ts';
 import { Calls } from '../transport/calls.ts';
 import type { Init } from '../transport/channel.ts';
+import type { Turn } from './turn.ts';
 
 /** A write needs this multiple of the longest one before it, but no time for another stall. */
 const RESERVE = 1.5;
@@ -11,6 +12,8 @@ const RESERVE_MS_MAX = 1_000;
 /** Where a member sets the pace, a pause takes at most this share of the caller's time. */
 const PAUSE_SHARE = 1 / 8;
 const LAST_PAUSE_MS = 100;
+/** After so many conflicts a caller asks for a turn. A short burst of its rival is over by then. */
+const TURN_CONFLICTS = 3;
 
 const OVERLOADED =
   'more clients change this key than it can serve, and this change was not made: ' +
@@ -20,16 +23,18 @@ const OVERLOADED =
 export class Attempts {
   readonly #calls: Calls;
   readonly #limits: Limits;
+  readonly #turn: Turn | undefined;
   readonly #timeoutMs: number;
   #conflicts = 0;
   #pausedMs = 0;
-  #resumedMs: number | null = null;
+  #resumedMs = 0;
   /** The member's advice after the last conflict. etcd and earlier releases give none. */
   #backoff: Backoff | undefined;
   /** The time that the next write may need. The first write begins however little is left. */
   #reserveMs = 0;
 
-  constructor(calls: Calls, limits: Limits) {
+  constructor(calls: Calls, limits: Limits, turn?: Turn) {
+    this.#turn = turn;
     this.#calls = calls;
     this.#limits = limits;
     this.#timeoutMs = Math.ceil(limits.deadlineMs - nowMs());
@@ -44,7 +49,9 @@ export class Attempts {
     this.#requireTime(0);
     const sentMs = nowMs();
     const timeoutMs = this.#timeoutMs < 2 ** 32 ? this.#timeoutMs : 0;
-    const preparedMs = Math.max(0, Math.ceil(sentMs - (this.#resumedMs ?? sentMs)));
+    // Two long lines would lose their time in taking turns, so they ask later.
+    const needsTurn = this.#conflicts >= TURN_CONFLICTS + Math.log2(this.#turn?.calls ?? 1);
+    const preparedMs = needsTurn ? Math.max(1, Math.ceil(sentMs - this.#resumedMs)) : 0;
     const asking = { ...request, attempt: { pausedMs: this.#pausedMs, timeoutMs, preparedMs } };
     const response = await callWithDeadlines(this.#calls, '/v3/kv/txn', asking, this.#limits);
     if (response.backoff?.isOverloaded) throw new EtcdError(Code.aborted, OVERLOADED);
@@ -60,7 +67,9 @@ export class Attempts {
    */
   async pause(): Promise<void> {
     let pauseMs = Calls.pauseMs(++this.#conflicts);
-    if (this.#backoff) {
+    if (this.#backoff?.hasTurn) {
+      pauseMs = Math.max(1, this.#backoff.pauseMs);
+    } else if (this.#backoff) {
       // The caller that has waited longest would otherwise get the fewest further attempts.
       // But after pauses that are shorter than their attempts, distant callers would stay in step.
       const leftMs = this.#limits.deadlineMs - nowMs();
@@ -76,8 +85,8 @@ export class Attempts {
   }
 
   #requireTime(afterMs: number): void {
-    if (nowMs() + afterMs + this.#reserveMs >= this.#limits.deadlineMs) {
-      throw deadlineExceeded('none');
-    }
+    // The client's other calls may have shown that an outage is over.
+    const reserveMs = Math.min(this.#reserveMs, RESERVE * (this.#turn?.turnMs || Infinity));
+    if (nowMs() + afterMs + reserveMs >= this.#limits.deadlineMs) throw deadlineExceeded('none');
   }
 }

@@ -15,19 +15,14 @@ const CHECK_MS = 25;
 const CHECK_MS_PER_WAITER = 5;
 /** A request that the platform has ended never leaves its line. */
 const LINE_MS_MAX = 60_000;
-/** A shorter line starves nobody, so it gives way only if the member asks for that. */
-const SHORT_LINE_MS = 2_000;
-/** After so many turns without a read, a line gives way to clients that it may not know of. */
-const UNREAD_TURNS_MAX = 2;
 /**
- * For this long after another client has changed the key, a line gives way in each turn. A longer
- * time would let a rare rival slow the line down for good.
+ * etcd and earlier releases do not say whether another client waits. There a line reads in every
+ * third turn, once it has lasted this long without growing: a line that grows cannot afford that.
  */
-const RIVAL_MS = 500;
+const STEADY_LINE_MS = 2_000;
+const UNREAD_TURNS_MAX = 2;
 /** A line gives way only while its calls have this multiple of the time that they need. */
 const SPARE_TIME = 1.5;
-/** The same if it knows of no rival. Later calls inherit each delay, and may not afford it. */
-const SPARE_TIME_ALONE = 4;
 /** A call that has taken this long leaves no gap, so gaps cannot make a line grow without end. */
 const DELAY_MS_MAX = 3_000;
 
@@ -41,16 +36,15 @@ export interface Seen {
 interface Line {
   calls: number;
   callsMax: number;
-  readonly beganMs: number;
+  /** When the line became as long as that. */
+  grewMs: number;
   joinedMs: number;
-  /** The turns since the line last gave way, or was longer than ever. */
+  /** The turns since the line last gave way. */
   unreadTurns: number;
   /** How long the last holder took to compute its value and write it. */
   turnMs: number;
-  /** When a holder last found a change by another client. */
-  rivalMs: number;
-  /** The pause that the member has asked for after the last write. */
-  gapMs: number;
+  /** The pause that the member has asked for after the last write. Null: it gives no advice. */
+  gapMs: number | null;
   /** When a function last overstayed its turn. */
   stalledMs: number;
   /** The newest that one of them has read or written. */
@@ -91,7 +85,7 @@ export class Turn {
     const line = lines.get(name) ?? newLine();
     if (++line.calls > line.callsMax) {
       line.callsMax = line.calls;
-      line.unreadTurns = 0;
+      line.grewMs = nowMs();
     }
     line.joinedMs = nowMs();
     lines.delete(name);
@@ -107,12 +101,20 @@ export class Turn {
     this.#closed = closed;
   }
 
+  /** The client's open updates of this key. */
+  get calls(): number {
+    return this.#line.calls;
+  }
+
+  /** How long the last of them took to compute its value and write it. Zero: none has written. */
+  get turnMs(): number {
+    return this.#line.turnMs;
+  }
+
   /** Awaits a read that the caller has just sent. */
   async read(reading: Promise<Seen>): Promise<Seen> {
     const before = this.#line.newest;
     const seen = await reading;
-    const isChanged = seen.kv?.modRevision !== before?.kv?.modRevision;
-    if (isChanged && this.#line.holder?.turn === this) this.#line.rivalMs = nowMs();
     // It is newer than what was known before it began, even if a restore has lowered the revision.
     if (this.#line.newest === before) this.#line.newest = seen;
     else this.#share(seen);
@@ -159,15 +161,14 @@ export class Turn {
    */
   async giveWay(): Promise<boolean> {
     const line = this.#line;
-    if (line.holder?.turn !== this) return false;
-    if (line.gapMs === 0 && nowMs() < line.beganMs + SHORT_LINE_MS) return false;
-    const hasRival = line.gapMs > 0 || nowMs() < line.rivalMs + RIVAL_MS;
-    if (line.unreadTurns++ < UNREAD_TURNS_MAX && !hasRival) return false;
+    if (line.holder?.turn !== this || line.gapMs === 0) return false;
+    const isSteady = nowMs() >= line.grewMs + STEADY_LINE_MS;
+    if (line.gapMs === null && (!isSteady || line.unreadTurns++ < UNREAD_TURNS_MAX)) return false;
     const { signal, deadlineMs } = this.#limits;
-    const delayMs = nowMs() + line.gapMs - this.#startMs;
-    const gapMs = delayMs < Math.min(DELAY_MS_MAX, (deadlineMs - nowMs()) / 2) ? line.gapMs : 0;
-    const spare = hasRival ? SPARE_TIME : SPARE_TIME_ALONE;
-    const endMs = nowMs() + gapMs + spare * line.calls * line.turnMs;
+    const askedMs = line.gapMs ?? 0;
+    const delayMs = nowMs() + askedMs - this.#startMs;
+    const gapMs = delayMs < Math.min(DELAY_MS_MAX, (deadlineMs - nowMs()) / 2) ? askedMs : 0;
+    const endMs = nowMs() + gapMs + SPARE_TIME * line.calls * line.turnMs;
     if ([this, ...line.waiting].some((turn) => turn.#limits.deadlineMs < endMs)) return false;
     line.unreadTurns = 0;
     // Others must not take the wait for a function that hangs.
@@ -176,7 +177,7 @@ export class Turn {
     return true;
   }
 
-  wrote(seen: Seen, gapMs: number): void {
+  wrote(seen: Seen, gapMs: number | null): void {
     this.#line.gapMs = gapMs;
     this.#hasWritten = true;
     this.#line.turnMs = nowMs() - this.#seenMs;
@@ -243,12 +244,11 @@ function newLine(): Line {
   return {
     calls: 0,
     callsMax: 0,
-    beganMs: nowMs(),
+    grewMs: 0,
     joinedMs: 0,
     unreadTurns: 0,
     turnMs: 0,
     gapMs: 0,
-    rivalMs: -Infinity,
     stalledMs: -Infinity,
     newest: null,
     holder: null,

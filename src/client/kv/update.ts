@@ -46,8 +46,8 @@ export async function update(
   const { requestPut: created } = expiring.op();
   const key = space.full(name);
   const limits = calls.limits(options);
-  const attempts = new Attempts(calls, limits);
   const turn = calls.turn(key, limits);
+  const attempts = new Attempts(calls, limits, turn);
   /** @returns null after a conflict */
   const write = async ({ kv }: Seen, value: Uint8Array | null): Promise<Seen | null> => {
     const keepsLease = kv && (kv.lease || !ensureTtl);
@@ -65,7 +65,7 @@ export async function update(
     const { lease = 0n } = txn.responses[1]?.responseRange?.kvs[0] ?? kv ?? {};
     const written = { key, createRevision, modRevision: revision, version: version + 1, lease };
     const after = { revision, kv: value ? { ...written, value } : undefined };
-    turn.wrote(after, txn.backoff?.pauseMs ?? 0);
+    turn.wrote(after, txn.backoff?.pauseMs ?? null);
     return after;
   };
   try {

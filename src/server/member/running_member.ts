@@ -22,6 +22,7 @@ import { Consensus } from './requests/consensus.ts';
 import { EarlierRevisions } from './requests/earlier_revisions.ts';
 import { LeaderClient } from './requests/leader_client.ts';
 import { Login } from './requests/login.ts';
+import { RaceLosers } from './requests/race_losers.ts';
 import { RaftRequests } from './requests/raft_requests.ts';
 import { StateReader } from './state_reader.ts';
 
@@ -49,12 +50,14 @@ export class RunningMember extends StateReader {
   readonly leaderClient: LeaderClient;
   readonly quorumCheck: QuorumCheck;
   readonly earlierRevisions: EarlierRevisions;
+  readonly raceLosers: RaceLosers;
 
   constructor(environment: MemberEnvironment, leaseIds: LeaseIds, node: Node) {
     super(environment, node);
     this.leaseIds = leaseIds;
     this.earlyReads = new EarlyReads(environment, node);
     this.earlierRevisions = new EarlierRevisions(environment, node);
+    this.raceLosers = new RaceLosers(environment, node);
     this.lessor = new Lessor(environment, node);
     this.leadershipTransfer = new LeadershipTransfer(environment, node);
     this.maintenance = new Maintenance(environment, node);
@@ -99,6 +102,7 @@ export class RunningMember extends StateReader {
       ...[this.authentication.leaderTasks, ...this.maintenance.parts, this.quota],
       ...(this.spaceCompactor ? [this.spaceCompactor] : []),
       ...[this.membership, this.leadershipTransfer, this.quorumCheck, this.earlyReads],
+      this.raceLosers,
     ];
   }
 

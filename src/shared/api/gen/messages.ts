@@ -138,6 +138,7 @@ export interface IncrementResponse {
 export interface Backoff {
   readonly pauseMs: number;
   readonly isOverloaded: boolean;
+  readonly hasTurn: boolean;
 }
 /** etcdserverpb.CompactionRequest */
 export interface CompactionRequest {
@@ -862,7 +863,7 @@ Attempt paused_ms=1n timeout_ms=2n prepared_ms=3n
 TxnResponse header=1?@ResponseHeader succeeded=2t responses=3*@ResponseOp backoff=1000?@Backoff
 ResponseOp response_range=1?@RangeResponse response_put=2?@PutResponse response_delete_range=3?@DeleteRangeResponse response_txn=4?@TxnResponse response_increment=15?@IncrementResponse
 IncrementResponse header=1?@ResponseHeader value=2i
-Backoff pause_ms=1n is_overloaded=2t
+Backoff pause_ms=1n is_overloaded=2t has_turn=3t
 CompactionRequest revision=1n physical=2t
 CompactionResponse header=1?@ResponseHeader
 WatchRequest create_request=1?@WatchCreateRequest cancel_request=2?@WatchCancelRequest progress_request=3?@WatchProgressRequest

@@ -23,7 +23,7 @@ export const MESSAGE_OUTLINES: Readonly<Record<string, string>> = {
   'etcdserverpb.TxnRequest': '1:compare:etcdserverpb.Compare:repeated 2:success:etcdserverpb.RequestOp:repeated 3:failure:etcdserverpb.RequestOp:repeated 1000:is_copy:bool 1001:attempt:etcdserverpb.Attempt',
   'etcdserverpb.Attempt': '1:paused_ms:uint32 2:timeout_ms:uint32 3:prepared_ms:uint32',
   'etcdserverpb.TxnResponse': '1:header:etcdserverpb.ResponseHeader 2:succeeded:bool 3:responses:etcdserverpb.ResponseOp:repeated 1000:backoff:etcdserverpb.Backoff',
-  'etcdserverpb.Backoff': '1:pause_ms:uint32 2:is_overloaded:bool',
+  'etcdserverpb.Backoff': '1:pause_ms:uint32 2:is_overloaded:bool 3:has_turn:bool',
   'etcdserverpb.CompactionRequest': '1:revision:int64 2:physical:bool',
   'etcdserverpb.CompactionResponse': '1:header:etcdserverpb.ResponseHeader',
   'etcdserverpb.WatchRequest': '1:create_request:etcdserverpb.WatchCreateRequest:requestUnion 2:cancel_request:etcdserverpb.WatchCancelRequest:requestUnion 3:progress_request:etcdserverpb.WatchProgressRequest:requestUnion',

@@ -1,4 +1,4 @@
-import { fromBinary, toBinary } from '@bufbuild/protobuf';
+import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { anyMessage } from '../../../../test/support/api/arbitrary.ts';
@@ -72,6 +72,13 @@ describe('protobuf responses', () => {
         // The bytes cached with events do not change them.
         expect(encodeBinary(schema, message as never)).toEqual(generic);
       }),
+    );
+  });
+
+  it('encode empty advice like the generic codec', () => {
+    const response = create(TxnResponseSchema, { succeeded: true, backoff: {} });
+    expect(encodeBinary(TxnResponseSchema, response)).toEqual(
+      toBinary(TxnResponseSchema, response),
     );
   });
 });

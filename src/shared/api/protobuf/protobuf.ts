@@ -115,9 +115,12 @@ function encodeIncrement({ header, value }: IncrementResponse): Uint8Array {
 
 function encodeTxn(response: TxnResponse): Uint8Array {
   const { header, succeeded, responses, backoff } = response;
-  if (backoff) return toBinary(TxnResponseSchema, response);
+  // Each update gets advice, and without a rival that is empty.
+  if (backoff?.pauseMs || backoff?.isOverloaded || backoff?.hasTurn) {
+    return toBinary(TxnResponseSchema, response);
+  }
   const parts = responses.map(encodeOp);
-  let size = fieldSize(header, headerSize) + (succeeded ? 2 : 0);
+  let size = fieldSize(header, headerSize) + (succeeded ? 2 : 0) + (backoff ? 3 : 0);
   for (const part of parts) size += messageSize(part === null ? 0 : messageSize(part.bytes.length));
   const writer = new WireWriter(size);
   if (header !== undefined) writeHeader(writer, header);
@@ -126,6 +129,7 @@ function encodeTxn(response: TxnResponse): Uint8Array {
     writer.head(26, part === null ? 0 : messageSize(part.bytes.length));
     if (part !== null) writer.message(part.tag, part.bytes);
   }
+  if (backoff) writer.head(8_002, 0);
   return writer.written;
 }
 

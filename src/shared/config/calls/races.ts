@@ -20,6 +20,8 @@ export const raceLimits = {
    * slowly, and most of them end without a write.
    */
   freeRetries: 40,
+  /** A caller pauses so long without advice. */
+  calmPauseMs: 25,
   /** So many newcomers for each change are served soonest by their own short pauses. */
   newcomersPerChange: 10,
   /**
@@ -31,10 +33,13 @@ export const raceLimits = {
   backlogMin: 0.15,
   /** A loser's next write follows its pause by this multiple of its time to read and compute. */
   gapFactor: 2.25,
-  /** A loser gets a gap only after a third pause. A short burst of its rival is over by then. */
-  gapPausedMsMin: 51,
-  /** A loser's next pause is seldom more than this multiple of its last one. */
-  pauseGrowth: 3,
   /** Winners leave only so long a gap before that write, because a client's turn lasts a second. */
   gapMsMax: 750,
+  /** A loser that sets its own pauses has tried again by then, if it ever does. */
+  loserWaitsMs: 1_500,
+  /** Winners pause so much longer with each of its losses. It may never fit, so there is a limit. */
+  loserGapMs: 3,
+  loserGapMsMax: 40,
+  /** A member logs one loser of a key in this time, so that the other members know of them. */
+  loserLoggedMs: 500,
 } as const;

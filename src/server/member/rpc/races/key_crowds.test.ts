@@ -30,11 +30,12 @@ it.each([
   expect(crowded(count)(3_000, paused, timeout).isOverloaded).toBe(is);
 });
 
-it('spreads a burst over a second, and refuses none of its first attempts', () => {
+it('spreads a burst for as long as it has lasted, and refuses none of its first attempts', () => {
   const lost = crowded(1);
-  const burst = Array.from({ length: 1_000 }, () => lost(3_000, 0, 10_000));
+  const burst = Array.from({ length: 1_000 }, (_, i) => lost(3_000 + 1.2 * i, 0, 10_000));
   expect(burst.some(({ isOverloaded }) => isOverloaded)).toBe(false);
   expect(burst[10]?.pauseMs).toBeLessThan(25);
+  expect(burst[300]?.pauseMs).toBeLessThan(360);
   expect(burst.at(-1)?.pauseMs).toBe(1_000);
 });
 
@@ -45,4 +46,18 @@ it('admits few newcomers while an overload lasts, and all soon afterwards', () =
   expect(lost(8_000, 0, 10_000, 'b')).toMatchObject({ isOverloaded: false, pauseMs: 0 });
   const calm = Array.from({ length: 20 }, (_, i) => lost(8_000 + 200 * i, 0, 10_000)).slice(10);
   expect(calm.some(({ isOverloaded }) => isOverloaded)).toBe(false);
+});
+
+it('gives one loser at a time a turn, for which the winners leave a gap', () => {
+  const crowds = new KeyCrowds();
+  const [first, asking] = [create(AttemptSchema), { pausedMs: 100, preparedMs: 20 }];
+  const lost = (atMs: number, fields = {}) =>
+    crowds.lost('a', versionAt(atMs), create(AttemptSchema, fields), atMs);
+  expect(lost(0).hasTurn).toBe(false);
+  expect([crowds.won('a', first, 10), crowds.won('a', first, 50)]).toEqual([0, 0]);
+  expect(lost(60, asking)).toMatchObject({ hasTurn: true, pauseMs: 40 });
+  expect(lost(70, asking).hasTurn).toBe(false);
+  expect(crowds.won('a', first, 90)).toBe(55);
+  expect(crowds.won('a', create(AttemptSchema, asking), 140)).toBe(0);
+  expect(lost(141, asking).hasTurn).toBe(true);
 });

@@ -16,7 +16,12 @@ interface Crowd extends Current {
   refused: number;
   /** The callers that pause. Each counts with the share of a window that its pause has taken. */
   waiters: number;
-  /** When the next write of a loser will probably have arrived. */
+  /** When the crowd was last so small that it needed no advice. */
+  calmMs: number;
+  /** When the last winner ended, and how long after the one before it. */
+  wonMs: number;
+  periodMs: number;
+  /** When the write of the loser that has a turn will probably have arrived. */
   gapUntilMs: number;
 }
 
@@ -36,23 +41,32 @@ export class KeyCrowds {
     const crowd = this.#crowdAt(key, current ?? MISSING, nowMs);
     if (attempt.pausedMs === 0) crowd.newcomers++;
     crowd.waiters += Math.min(1, attempt.pausedMs / windowMs);
-    noteGap(crowd, attempt);
     // A large burst would fill the member before its callers have reported any long pause.
     const burst = Math.max(0, crowd.newcomers - newcomersPerChange * paceOf(crowd));
     const retries = freeRetries + retriesPerChange * paceOf(crowd);
-    const pauseMs = Math.min(windowMs, (windowMs * (crowd.waiters + burst)) / retries);
+    const spreadMs = (windowMs * (crowd.waiters + burst)) / retries;
+    if (spreadMs < raceLimits.calmPauseMs) crowd.calmMs = nowMs;
+    // A young crowd may end soon, as at a token bucket. If it fills the member, it grows old.
+    const pauseMs = Math.min(windowMs, spreadMs, nowMs - crowd.calmMs);
     const isOverloaded = attempt.timeoutMs > 0 && refuses(crowd, attempt);
-    return { $typeName: 'etcdserverpb.Backoff', pauseMs: Math.floor(pauseMs), isOverloaded };
+    const hasTurn = !isOverloaded && takesTurn(crowd, attempt);
+    const advice = { pauseMs: Math.floor(hasTurn ? crowd.periodMs : pauseMs), hasTurn };
+    return { $typeName: 'etcdserverpb.Backoff', ...advice, isOverloaded };
   }
 
-  /** A winner that writes again at once would starve a slower caller, so it waits for its write. */
-  won(key: string, { pausedMs }: Attempt, nowMs: number): Backoff | undefined {
+  /**
+   * A winner that writes again at once would starve every other caller.
+   * @returns how long it should wait for the write of the loser that has a turn
+   */
+  won(key: string, { pausedMs }: Attempt, nowMs: number): number {
     const crowd = this.#crowds.get(key);
-    // The winner is probably that caller. Any other one asks again with its next loss.
-    if (crowd && pausedMs > 0) crowd.gapUntilMs = 0;
-    const pauseMs = Math.ceil((crowd?.gapUntilMs ?? 0) - nowMs);
-    if (pauseMs <= 0 || pauseMs > raceLimits.gapMsMax) return undefined;
-    return { $typeName: 'etcdserverpb.Backoff', pauseMs, isOverloaded: false };
+    if (!crowd) return 0;
+    crowd.periodMs = nowMs - crowd.wonMs;
+    crowd.wonMs = nowMs;
+    // The winner is probably that loser. Any other one asks again with its next loss.
+    if (pausedMs > 0) crowd.gapUntilMs = 0;
+    const pauseMs = Math.ceil(crowd.gapUntilMs - nowMs);
+    return pauseMs > raceLimits.gapMsMax ? 0 : Math.max(0, pauseMs);
   }
 
   #crowdAt(key: string, { version, modRevision }: Current, atMs: number): Crowd {
@@ -65,6 +79,9 @@ export class KeyCrowds {
       newcomers: 0,
       refused: 0,
       waiters: 0,
+      calmMs: last?.calmMs ?? atMs,
+      wonMs: last?.wonMs ?? -Infinity,
+      periodMs: last?.periodMs ?? Infinity,
       gapUntilMs: last?.gapUntilMs ?? 0,
     };
     if (last) {
@@ -81,12 +98,16 @@ export class KeyCrowds {
   }
 }
 
-/** The loser pauses, reads and computes, and its reply and its write take another round trip. */
-function noteGap(crowd: Crowd, { preparedMs, pausedMs }: Attempt): void {
-  const { gapMsMax, gapFactor, gapPausedMsMin, pauseGrowth, windowMs } = raceLimits;
-  if (pausedMs < gapPausedMsMin || preparedMs === 0 || preparedMs >= gapMsMax) return;
-  const pauseMs = Math.min(windowMs, pauseGrowth * pausedMs);
-  crowd.gapUntilMs = crowd.atMs + pauseMs + gapFactor * preparedMs;
+/**
+ * One loser at a time gets a turn. It pauses until the next winner has learnt of that, then it reads
+ * and computes, and its reply and its write take another round trip.
+ */
+function takesTurn(crowd: Crowd, { preparedMs }: Attempt): boolean {
+  const { gapMsMax, gapFactor, windowMs } = raceLimits;
+  if (preparedMs === 0 || preparedMs >= gapMsMax) return false;
+  if (crowd.atMs < crowd.gapUntilMs || crowd.periodMs > windowMs) return false;
+  crowd.gapUntilMs = crowd.atMs + crowd.periodMs + gapFactor * preparedMs;
+  return true;
 }
 
 /** The changes in a window, with the one that is on its way. */

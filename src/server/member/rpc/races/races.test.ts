@@ -102,6 +102,17 @@ describe('a transaction that has lost', () => {
     await expect(race(2, { success })).rejects.toThrow('too large');
   });
 
+  it('makes the winners pause longer with each loss, if it sets its own pauses', async () => {
+    const gapMs = async () =>
+      (await race(member.machine.revision, { attempt: {} })).backoff?.pauseMs;
+    await race(2, { attempt: {} });
+    expect(await gapMs()).toBe(0);
+    await Promise.all([race(2), race(2)]);
+    expect(await gapMs()).toBe(2 * raceLimits.loserGapMs);
+    await race(member.machine.revision);
+    expect(await gapMs()).toBe(0);
+  });
+
   it('gets advice only if it asks', async () => {
     const attempt = { pausedMs: 1_000, timeoutMs: 1_000 };
     const crowd = await Promise.all([2, 2, 2, 0].map((revision) => race(revision, { attempt })));

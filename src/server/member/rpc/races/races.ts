@@ -12,7 +12,7 @@ import {
 } from '../../../../shared/api/gen/rpc_pb.ts';
 import { raceLimits } from '../../../../shared/config/calls/races.ts';
 import { equalBytes, mapKey } from '../../../../shared/lib/bytes.ts';
-import type { WriteCallback } from '../../requests/raft_requests.ts';
+import type { WriteCallback, WriteResult } from '../../requests/raft_requests.ts';
 import type { Call } from '../../requests/service.ts';
 import type { RunningMember } from '../../running_member.ts';
 import { KeyCrowds } from './key_crowds.ts';
@@ -58,8 +58,7 @@ export class Races {
       call,
       startMs: this.#member.environment.nowMs(),
       done: (outcome) => {
-        const response = outcome.result?.response as TxnResponse | undefined;
-        if (attempt && response) response.backoff = this.#backoff(value, attempt, response);
+        if (outcome.result?.response) this.#count(value, attempt, outcome.result);
         ended(outcome);
       },
     };
@@ -86,7 +85,8 @@ export class Races {
   }
 
   #decide(racer: Racer): void {
-    if (!this.#hasLost(racer)) return this.#propose(racer);
+    const lost = this.#lostCondition(racer);
+    if (!lost || this.#member.raceLosers.needsLog(lost.key)) return this.#propose(racer);
     const value = { ...racer.command.value, success: [] };
     this.#member.beforeRead({ case: 'txn', value }, this.#contextOf(racer), (error) => {
       proceed(racer, () => (error ? racer.done({ error }) : this.#answer(racer)));
@@ -96,7 +96,7 @@ export class Races {
   /** The state now has every write that completed before the call. */
   #answer(racer: Racer): void {
     const { requests, machine } = this.#member;
-    if (!this.#hasLost(racer) || !requests.wouldEvaluate(racer.command, racer.call.context)) {
+    if (!this.#lostCondition(racer) || !requests.wouldEvaluate(racer.command, racer.call.context)) {
       return this.#propose(racer);
     }
     const [response, { revision }] = [create(TxnResponseSchema), machine];
@@ -124,12 +124,20 @@ export class Races {
   }
 
   /** A key never returns to a revision that the store has reached. */
-  #hasLost({ conditions }: Racer): boolean {
+  #lostCondition({ conditions }: Racer): Condition | undefined {
     const { machine } = this.#member;
-    if (machine.isTorn) return false;
-    return conditions.some(({ key, revision }) => {
+    if (machine.isTorn) return undefined;
+    return conditions.find(({ key, revision }) => {
       return revision <= machine.revision && machine.reads.summary(key)?.modRevision !== revision;
     });
+  }
+
+  #count(txn: TxnRequest, attempt: Attempt | undefined, result: WriteResult): void {
+    const { raceLosers } = this.#member;
+    const response = result.response as TxnResponse;
+    if (response.succeeded) raceLosers.won(txn, result.revision);
+    if (attempt) response.backoff = this.#backoff(txn, attempt, response);
+    else raceLosers.ended(txn, response);
   }
 
   #backoff(
@@ -137,12 +145,12 @@ export class Races {
     attempt: Attempt,
     { succeeded }: TxnResponse,
   ): Backoff | undefined {
-    const { machine, environment } = this.#member;
+    const { machine, environment, raceLosers } = this.#member;
     if (!first || machine.isTorn) return undefined;
     const [key, nowMs] = [mapKey(first.key), environment.nowMs()];
-    if (succeeded) return this.#crowds.won(key, attempt, nowMs);
-    const current = machine.reads.summary(first.key);
-    return this.#crowds.lost(key, current, attempt, nowMs);
+    if (!succeeded) return this.#crowds.lost(key, machine.reads.summary(first.key), attempt, nowMs);
+    const pauseMs = Math.max(raceLosers.gapMs(key), this.#crowds.won(key, attempt, nowMs));
+    return { $typeName: 'etcdserverpb.Backoff', pauseMs, isOverloaded: false, hasTurn: false };
   }
 
   #contextOf({ call, startMs }: Racer): CallContext {
