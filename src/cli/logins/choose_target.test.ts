@@ -75,6 +75,9 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     ['login /home other, login /shop shop, login /home other', '/home', 'other'],
     ['login /shop shop live, login /blog blog, switch /home live', '/home', 'shop'],
     ['login /shop shop live, login /blog blog', '/home', 'shop', { profile: 'live' }],
+    ['login /home tools tools, login /repo test', '/home', 'refuses: test,tools'],
+    ['login /home tools tools, login /home test', '/home', 'test'],
+    ['login /me tools tools, login /repo test', '/me', 'test'],
   ],
   'a monorepo': [
     [`0.4.0 ${STORE} prod, login ${STORE} test test`, '/repo', 'refuses: prod,test'],

@@ -66,7 +66,7 @@ export function chooseTarget(flags: Flags, facts: Facts): Choice {
   // The password of the current profile must not go to other endpoints.
   if (isGiven) return { kind: 'endpoints' };
   const { usable, rivals } = candidatesOf(logins().current, facts);
-  if (usable.some(({ project }) => !project)) rivals.push(...lastAtRoot(place, logins()));
+  if (usable.some(({ project }) => !project)) rivals.push(...lastTypedIn(place, logins()));
   const choices = [...usable, ...rivals];
   const dev = isRemote || choices.length === 0 ? undefined : devOfLenders(usable, facts);
   if (dev || areForeign(usable, facts)) return { kind: 'refusal', choices, ...(dev && { dev }) };
@@ -118,9 +118,10 @@ function candidatesOf(logins: readonly Login[], { place, logins: all }: Facts): 
   return { usable, rivals: logins.filter(mayBeMeant) };
 }
 
-/** The repository's last login if that is common, even after one elsewhere has become current. */
-function lastAtRoot({ repository }: Place, { saved, current }: Logins): Login[] {
-  const typed = [...saved, ...current].filter((it) => repository && it.repository === repository);
+/** The last login of this repository or folder if it is common, although another may be current. */
+function lastTypedIn({ repository, folder }: Place, { saved, current }: Logins): Login[] {
+  const isHere = (it: Login) => (repository ? it.repository === repository : it.typedIn === folder);
+  const typed = [...saved, ...current].filter(isHere);
   return typed.filter((it) => !it.project && typed.every(({ order }) => order <= it.order));
 }
 

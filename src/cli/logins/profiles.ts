@@ -30,8 +30,7 @@ export interface ProfilesFile extends Partial<Scope> {
 
 /** The file in the user's directory for configuration, which all releases share. */
 export function profilesPath({ XDG_CONFIG_HOME, APPDATA, HOME = homedir() }: Environment): string {
-  const directory = XDG_CONFIG_HOME || APPDATA || join(HOME, '.config');
-  return join(directory, 'edgetcd', 'profiles.json');
+  return join(XDG_CONFIG_HOME || APPDATA || join(HOME, '.config'), 'edgetcd', 'profiles.json');
 }
 
 /** An earlier release erases what it does not know from the shared file, but leaves this copy. */
