@@ -32,6 +32,8 @@ export class Attempts {
   #backoff: Backoff | undefined;
   /** The time that the next write may need. The first write begins however little is left. */
   #reserveMs = 0;
+  /** The last write may have met a stall. The read after it shows whether the cluster is slow. */
+  #wasSlow = false;
 
   constructor(calls: Calls, limits: Limits, turn?: Turn) {
     this.#turn = turn;
@@ -46,18 +48,20 @@ export class Attempts {
    * @throws EtcdError, with the outcome `none` if the time is too short or that key is overloaded
    */
   async commit(request: Init<TxnRequest>): Promise<TxnResponse> {
-    this.#requireTime(0);
     const sentMs = nowMs();
+    const readyMs = Math.max(1, Math.ceil(sentMs - this.#resumedMs));
+    if (this.#wasSlow) this.#reserve(readyMs);
+    this.#requireTime(0);
     const timeoutMs = this.#timeoutMs < 2 ** 32 ? this.#timeoutMs : 0;
     // Two long lines would lose their time in taking turns, so they ask later.
     const needsTurn = this.#conflicts >= TURN_CONFLICTS + Math.log2(this.#turn?.calls ?? 1);
-    const preparedMs = needsTurn ? Math.max(1, Math.ceil(sentMs - this.#resumedMs)) : 0;
+    const preparedMs = needsTurn ? readyMs : 0;
     const asking = { ...request, attempt: { pausedMs: this.#pausedMs, timeoutMs, preparedMs } };
     const response = await callWithDeadlines(this.#calls, '/v3/kv/txn', asking, this.#limits);
     if (response.backoff?.isOverloaded) throw new EtcdError(Code.aborted, OVERLOADED);
     this.#backoff = response.backoff;
-    const neededMs = Math.min(RESERVE_MS_MAX, RESERVE * (nowMs() - sentMs));
-    this.#reserveMs = Math.max(this.#reserveMs, neededMs);
+    this.#wasSlow = nowMs() - sentMs > RESERVE_MS_MAX;
+    if (!this.#wasSlow) this.#reserve(nowMs() - sentMs);
     return response;
   }
 
@@ -82,6 +86,10 @@ export class Attempts {
     this.#pausedMs = Math.ceil(pauseMs);
     await sleep(pauseMs, this.#limits.signal, this.#calls.closed);
     this.#resumedMs = nowMs();
+  }
+
+  #reserve(tookMs: number): void {
+    this.#reserveMs = Math.max(this.#reserveMs, Math.min(RESERVE_MS_MAX, RESERVE * tookMs));
   }
 
   #requireTime(afterMs: number): void {

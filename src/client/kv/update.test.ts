@@ -24,6 +24,8 @@ class Server {
   reads = 0;
   writes = 0;
   conflicts = 0;
+  /** The ways of the next requests. */
+  delaysMs: number[] = [];
   readonly etcd = this.client();
 
   client(): Etcd {
@@ -35,7 +37,7 @@ class Server {
   }
 
   async #serve({ compare, success }: Record<string, Record<string, never>[]>): Promise<Response> {
-    await sleep(5);
+    await sleep(this.delaysMs.shift() ?? 5);
     const succeeded = compare && Number(compare[0]?.['mod_revision'] ?? 0) === this.#modRevision;
     if (!compare) this.reads++;
     else if (succeeded) this.#write(success?.[0]?.['request_put']);
@@ -159,6 +161,14 @@ it('an update that always loses begins no write that its timeout would cut', asy
     const [error] = await timed(server.etcd.update('n', lose, { timeoutMs }).catch((it) => it));
     expect(error).toMatchObject({ code: Code.deadlineExceeded, outcome: 'none' });
   }
+});
+
+it('an update that has lost in a stall uses the rest of its time', async () => {
+  const server = new Server();
+  server.delaysMs = [5, 9_400];
+  const other = sleep(100).then(() => server.client().update('n', add));
+  await timed(Promise.all([server.etcd.update('n', add, { timeoutMs: 10_000 }), other]));
+  expect(server).toMatchObject({ value: '2', conflicts: 1 });
 });
 
 it('updates that turn out to change nothing run side by side', async () => {
