@@ -186,8 +186,9 @@ export const ACCEPTED: readonly Accepted[] = [
   {
     part: 'scripts',
     against: ['063c0e8', '9fdbef1'],
-    figures: ['changed cluster'],
-    when: ({ usesSecondLogin }) => usesSecondLogin,
+    figures: ['changed cluster', 'standard output'],
+    when: ({ usesSecondLogin, followsLogout, verb, reached }) =>
+      verb === 'profiles' ? followsLogout && reached === 'meant' : usesSecondLogin,
     reason: 'A logout deletes one login, and says that a second one of that cluster stays in use.',
   },
   {
