@@ -29,8 +29,16 @@ export const raceLimits = {
    * its crowd shrinks, so it may still serve a burst that seems somewhat too large.
    */
   waiterPatience: 2,
-  /** A backlog of this share of the timeout is always allowed. Without one the key would idle. */
-  backlogMin: 0.15,
+  /** So many callers may always wait, or the key would idle. So many refusals change no limit. */
+  fewCallers: 5,
+  /**
+   * In a lasting overload first attempts keep the key busy, and retries only fill the member's
+   * thread. So the allowed backlog falls with this power of the share that is served, and each
+   * refusal in a window takes retries away. `bench --overload` and `--busy-key` judge these numbers.
+   */
+  backlogExponent: 8,
+  retriesPerRefusal: 8,
+  retriesMin: 10,
   /** A loser's next write follows its pause by this multiple of its time to read and compute. */
   gapFactor: 2.25,
   /** Winners leave only so long a gap before that write, because a client's turn lasts a second. */

@@ -61,3 +61,18 @@ it('gives one loser at a time a turn, for which the winners leave a gap', () => 
   expect(crowds.won('a', create(AttemptSchema, asking), 140)).toBe(0);
   expect(lost(141, asking).hasTurn).toBe(true);
 });
+
+it('lets few callers retry while first attempts keep the key busy', () => {
+  const lost = crowded(300);
+  for (let i = 0; i < 1_000; i++) lost(3_000 + 5 * i, 0, 10_000);
+  const second = Array.from({ length: 200 }, (_, i) => lost(8_000 + 5 * i, 0, 10_000));
+  const admitted = second.filter(({ isOverloaded }) => !isOverloaded);
+  expect(admitted.length).toBeLessThan(8);
+  expect(Math.min(...admitted.map(({ pauseMs }) => pauseMs))).toBeGreaterThan(400);
+});
+
+it('refuses no waiter of a burst for the sake of a few newcomers', () => {
+  const lost = crowded(300);
+  for (let i = 0; i < 5; i++) expect(lost(3_000, 0, 10_000).isOverloaded).toBe(true);
+  expect(lost(3_000, 500, 10_000).isOverloaded).toBe(false);
+});

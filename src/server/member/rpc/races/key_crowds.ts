@@ -37,14 +37,13 @@ export class KeyCrowds {
 
   /** Counts an attempt that has lost. */
   lost(key: string, current: Current | null, attempt: Attempt, nowMs: number): Backoff {
-    const { windowMs, newcomersPerChange, retriesPerChange, freeRetries } = raceLimits;
+    const { windowMs, newcomersPerChange } = raceLimits;
     const crowd = this.#crowdAt(key, current ?? MISSING, nowMs);
     if (attempt.pausedMs === 0) crowd.newcomers++;
     crowd.waiters += Math.min(1, attempt.pausedMs / windowMs);
     // A large burst would fill the member before its callers have reported any long pause.
     const burst = Math.max(0, crowd.newcomers - newcomersPerChange * paceOf(crowd));
-    const retries = freeRetries + retriesPerChange * paceOf(crowd);
-    const spreadMs = (windowMs * (crowd.waiters + burst)) / retries;
+    const spreadMs = (windowMs * (crowd.waiters + burst)) / retriesOf(crowd);
     if (spreadMs < raceLimits.calmPauseMs) crowd.calmMs = nowMs;
     // A young crowd may end soon, as at a token bucket. If it fills the member, it grows old.
     const pauseMs = Math.min(windowMs, spreadMs, nowMs - crowd.calmMs);
@@ -115,17 +114,30 @@ function paceOf({ changes }: Crowd): number {
   return changes + 1;
 }
 
+/** The refusals that show a lasting overload. A few may only have met a burst. */
+function excessOf({ refused }: Crowd): number {
+  return Math.max(0, refused - raceLimits.fewCallers);
+}
+
+/** The retries that a window should have. */
+function retriesOf(crowd: Crowd): number {
+  const { freeRetries, retriesPerChange, retriesPerRefusal, retriesMin } = raceLimits;
+  const wanted = freeRetries + retriesPerChange * paceOf(crowd);
+  return Math.max(retriesMin, wanted - retriesPerRefusal * excessOf(crowd));
+}
+
 /**
  * Nobody is refused until the backlog exceeds a caller's timeout. The more newcomers are refused
  * from then on, the shorter it must be: their first attempts nearly keep the key busy.
  */
 function refuses(crowd: Crowd, { pausedMs, timeoutMs }: Attempt): boolean {
   const pace = paceOf(crowd);
-  const backlogMs = (raceLimits.windowMs * crowd.waiters) / pace;
-  const servedShare = pace / (pace + crowd.refused);
-  const allowedMs = timeoutMs * Math.max(raceLimits.backlogMin, servedShare ** 2);
+  const { windowMs, backlogExponent, fewCallers, waiterPatience } = raceLimits;
+  const servedShare = pace / (pace + excessOf(crowd));
+  const backlogMs = timeoutMs * servedShare ** backlogExponent;
+  const allowed = Math.max(fewCallers, (pace * backlogMs) / windowMs);
   const isNewcomer = pausedMs === 0;
-  const isRefused = backlogMs > allowedMs * (isNewcomer ? 1 : raceLimits.waiterPatience);
+  const isRefused = crowd.waiters > allowed * (isNewcomer ? 1 : waiterPatience);
   if (isNewcomer && isRefused) crowd.refused++;
   // Pauses would show these two only a window later, and until then all would get the same answer.
   if (isNewcomer && !isRefused && crowd.refused >= 1) crowd.waiters++;

@@ -115,7 +115,7 @@ describe('a transaction that has lost', () => {
 
   it('gets advice only if it asks', async () => {
     const attempt = { pausedMs: 1_000, timeoutMs: 1_000 };
-    const crowd = await Promise.all([2, 2, 2, 0].map((revision) => race(revision, { attempt })));
+    const crowd = await Promise.all([...Array(11).fill(2), 0].map((it) => race(it, { attempt })));
     expect(crowd.filter(({ backoff }) => backoff?.isOverloaded)).toHaveLength(2);
     expect(await race(2)).not.toHaveProperty('backoff');
   });
