@@ -3,6 +3,7 @@ import { Invocation } from '../../src/cli/conditions/invocation.ts';
 import { EtcdKV } from '../../src/client/adapters/kv.ts';
 import type { Etcd, EtcdOptions } from '../../src/client/index.ts';
 import { ANONYMOUS, type BatchedCall, IF_ROOM_PREFIX } from '../../src/shared/api/call.ts';
+import { boundSite } from '../support/testing/busy_key.ts';
 import type { SlowSite } from '../support/testing/slow_site.ts';
 import { founded, run, STALL_MS } from '../support/testing/stalls.ts';
 
@@ -83,6 +84,18 @@ describe('parallel calls that ask for values', () => {
       expect(Math.max(...times.filter((_, i) => i % 2))).toBeLessThan(1.2 * Math.min(...times));
     }));
 });
+
+it('repeats the batch that a deploy cuts in the first minutes of a cluster', () =>
+  run(boundSite(1), async (slow) => {
+    await bound(slow).put('first', 'write');
+    await slow.sleep(1_000);
+    const etcd = bound(slow);
+    const counting = all(12, () => etcd.increment('count'));
+    await slow.sleep(slow.gatewayMs);
+    slow.deploy();
+    await counting;
+    expect(await etcd.get('count').number()).toBe(12);
+  }));
 
 it('batches the calls that wait for a connection, although no request may wake another', () => {
   vi.stubGlobal('Cloudflare', { compatibilityFlags: {} });

@@ -49,6 +49,7 @@ export class Authenticator {
     rule: MethodRule,
     context: CallContext,
     isOpen = false,
+    hasWaited = false,
   ): CallContext | Promise<CallContext> {
     if (context.isUnchecked) {
       const admitted = this.admissions.admit(context);
@@ -59,11 +60,13 @@ export class Authenticator {
     if (this.#environment.named?.isIncomplete && !context.isInternal) {
       throw EtcdError.of('incompleteCopy');
     }
-    if (admission && admission.role !== 'root' && !isOpen && this.#isPasswordDue) {
-      // The role has a meaning only once the leader has enabled authentication.
+    // A role has a meaning only once the leader has enabled authentication. Root's write with a key
+    // waits once: the cluster would forget that key, and then refuse repeats for two minutes.
+    const waits = admission?.role !== 'root' || (context.idempotency && !hasWaited);
+    if (admission && waits && !isOpen && this.#isPasswordDue) {
       return awaitVersion(this.#environment, this.#node, () => !this.#isPasswordDue).then(() => {
         this.admissions.check(admission);
-        return this.authenticate(rule, context, isOpen);
+        return this.authenticate(rule, context, isOpen, true);
       });
     }
     // An open stream holds its messages back meanwhile, so that its watches miss no entry.

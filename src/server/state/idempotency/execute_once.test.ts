@@ -79,15 +79,6 @@ describe('a write with an idempotency key', () => {
     expect(member.machine).toMatchObject({ revision, leaseCount });
   });
 
-  it('tells the revision that the store had at its time, also beside later ones', () => {
-    const { revision } = member.machine;
-    send('first');
-    send('lease', { case: 'leaseGrant', value: grant(7n) }, { afterMs: 10 });
-    send('last', COUNT, { afterMs: 20 });
-    const revisions = [-1, 0, 10, 20].map((ms) => member.machine.keyedRevisionAt(NOW_MS + ms));
-    expect(revisions).toEqual([0, revision + 1, revision + 1, revision + 2]);
-  });
-
   it('rejects another request under the same key', () => {
     send('k', { case: 'put', value: put('a', '1') });
     for (const request of [

@@ -84,11 +84,9 @@ export class PackedLog {
     return this.#segments.reduce((moment, { newest }) => later(moment, newest), NEVER);
   }
 
-  /** An item from that time or before: the last, unless a clock has gone back. */
-  lastAt(timeMs: number): LogItem | null {
-    const segment = this.#segments.findLast((each) => itemAt(each, 0).timeMs <= timeMs);
-    const items = segment ? offsetsOf(segment).map((offset) => itemAt(segment, offset)) : [];
-    return items.findLast((item) => item.timeMs <= timeMs) ?? null;
+  /** The highest revision of the rows whose items are all from that time or before; or 0. */
+  revisionAt(timeMs: number): number {
+    return this.#segments.findLast(({ newest }) => newest.timeMs <= timeMs)?.newest.revision ?? 0;
   }
 
   /** Whether the log could drop a row and keep all items from that time on. */

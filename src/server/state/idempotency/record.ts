@@ -93,8 +93,8 @@ export class IdempotencyRecord {
 
   /** A revision that the store had reached when a write of that time or before was applied. */
   revisionAt(timeMs: number): number {
-    const item = this.#logs.firsts.lastAt(timeMs);
-    return item ? revisionOf(item) : 0;
+    // An unnumbered write is recorded with the next revision.
+    return Math.max(0, this.#logs.firsts.revisionAt(timeMs) - 1);
   }
 
   /** The size of the largest result that the record keeps. */
@@ -183,13 +183,13 @@ export class IdempotencyRecord {
     };
   }
 
-  #read(digest: Uint8Array, item: LogItem): Recorded {
-    const { body } = item;
-    const where = (body[FINGERPRINT_BYTES] as number) % UNNUMBERED;
+  #read(digest: Uint8Array, { revision, body }: LogItem): Recorded {
+    const flags = body[FINGERPRINT_BYTES] as number;
+    const where = flags % UNNUMBERED;
     const apart = where === APART ? (this.#logs.results.get(digest)?.body ?? null) : null;
     return {
       fingerprint: body.subarray(0, FINGERPRINT_BYTES),
-      revision: revisionOf(item),
+      revision: revision - Number(flags >= UNNUMBERED),
       result: where === INLINE ? body.subarray(FINGERPRINT_BYTES + 1) : apart,
     };
   }
@@ -198,11 +198,6 @@ export class IdempotencyRecord {
 function logsOf(store: TableStore | null): Logs {
   const logOf = (id: number) => new PackedLog(id, store);
   return { firsts: logOf(1), repeats: logOf(2), results: logOf(3) };
-}
-
-/** The revision of the store after a write. An unnumbered one is recorded with the next. */
-function revisionOf({ revision, body }: LogItem): number {
-  return revision - Number((body[FINGERPRINT_BYTES] as number) >= UNNUMBERED);
 }
 
 /** A key that was used again after its time may be in both logs. */
