@@ -1,14 +1,7 @@
 import { createHash } from 'node:crypto';
-import {
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
-import { dirname, join } from 'node:path';
+import { readdirSync, readFileSync, realpathSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { writePrivateFile } from '../node/common/private_file.ts';
 import { projectOf } from '../node/common/wrangler_files.ts';
 import type { Environment } from '../shared/lib/command.ts';
 import { stateDirectory } from './state_directory.ts';
@@ -96,13 +89,13 @@ export function announceDevServer(
   const first = join(besideData(folder), FIRST);
   const own = join(besideData(folder), `edgetcd-dev-${pid}.json`);
   const paths = [own];
-  write(own, { ...server, pid });
+  writePrivateFile(own, JSON.stringify({ ...server, pid } satisfies Announcement));
   if (server !== null && (read(first)?.pid ?? pid) === pid) renameSync(own, first);
   try {
     // Another process may get the id of a killed one.
     for (const path of filesIn(ofUser(environment))) if (!read(path)) rmSync(path, { force: true });
     const lasting = join(ofUser(environment), `edgetcd-dev-${pid}-${id}.json`);
-    write(lasting, { ...server, pid, folder });
+    writePrivateFile(lasting, JSON.stringify({ ...server, pid, folder } satisfies Announcement));
     paths.push(lasting);
   } catch {
     // A user in a container may have no home.
@@ -111,13 +104,4 @@ export function announceDevServer(
     if (read(first)?.pid === pid) paths.push(first);
     for (const path of paths) rmSync(path, { force: true });
   });
-}
-
-function write(path: string, announcement: Announcement): void {
-  const part = `${path}.part`;
-  mkdirSync(dirname(path), { recursive: true });
-  // An earlier file may have another mode.
-  rmSync(part, { force: true });
-  writeFileSync(part, JSON.stringify(announcement), { mode: 0o600 });
-  renameSync(part, path);
 }

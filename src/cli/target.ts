@@ -75,7 +75,7 @@ export class Target {
   async checkLogin(): Promise<void> {
     const etcd = await this.etcd();
     await etcd.maintenance.status().catch(async (error: unknown) => {
-      // The operator's token opens the list of named clusters, but not the deployment's own cluster.
+      // The operator's token opens the list of named clusters, but not the default cluster.
       if (this.access.token === undefined || asFailure(error)?.exit !== Exit.denied) throw error;
       await etcd.clusters
         .list()

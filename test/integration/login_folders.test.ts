@@ -32,6 +32,8 @@ const TOOLS = `
 const MONO = 'mono a, login a/store A';
 const REMOTE = 'mono a, origin a https://me:secret@git.test/a, login a/store A';
 const MOVED = 'mono a, move a/store a/db, commit a, login a/db A';
+const TWINS = 'store a/eu, store a/us, commit a, login a/eu EU';
+const TEMPLATE = 'worker t x, commit t, git clone t a, git clone t b, origin a one, origin b two';
 const BEFORE_GIT = 'store a, login a A, commit a';
 const all = (target: string) => ({ b: target, 'b/store': target, 'b/web': target });
 
@@ -52,6 +54,9 @@ it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
   [`${MONO}, store a/db, login a/db B, move a/db a/c, rm -r a/store`, { 'a/c': 'refuses: A,B' }],
   [`${MONO}, git clone a b, rm -r b/store, worker b/db other, commit b`, { 'b/web': 'refuses: A' }],
   ['store a/x, store a/y, commit a, login a/x A, mv a/x a/z, commit a', { 'a/y': 'refuses: A' }],
+  [`${TWINS}, rm -r a/eu, commit a`, { 'a/us': 'refuses: EU' }],
+  [`${TWINS}, git clone a b, rm -r b/eu`, { 'b/us': 'refuses: EU' }],
+  [`${TEMPLATE}, store a/db, store b/store, login a/db A`, { 'b/store': 'refuses: A' }],
   [`${MOVED}, back a`, { a: 'A', 'a/store': 'A', 'a/web': 'A' }],
   [`${MOVED}, git clone a b, back b, worker c blog, login c B`, all('A')],
   [`${BEFORE_GIT}, cp -r a b, git clone a c`, { b: 'A', c: 'A' }],

@@ -170,6 +170,5 @@ function byFewestRights(logins: readonly Login[]): Login[] {
 const isFor = (it: Login, cluster?: string) => (it.profile.cluster ?? DEFAULT_CLUSTER) === cluster;
 
 /** Those that meet the condition, or all if none does. */
-function narrow(logins: readonly Login[], is: (login: Login) => unknown): readonly Login[] {
-  return logins.some(is) ? logins.filter(is) : logins;
-}
+const narrow = (logins: readonly Login[], is: (login: Login) => unknown) =>
+  logins.some(is) ? logins.filter(is) : logins;

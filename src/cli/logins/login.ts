@@ -41,10 +41,8 @@ export interface Logins {
   readonly current: readonly Login[];
 }
 
-export function hasEndpoint({ endpoints }: Profile, others: readonly string[]): boolean {
-  return endpoints.some((endpoint) => others.includes(endpoint));
-}
+export const hasEndpoint = ({ endpoints }: Profile, others: readonly string[]) =>
+  endpoints.some((endpoint) => others.includes(endpoint));
 
-export function isSameTarget(profile: Profile, other: Profile): boolean {
-  return hasEndpoint(profile, other.endpoints) && profile.cluster === other.cluster;
-}
+export const isSameTarget = (profile: Profile, other: Profile) =>
+  hasEndpoint(profile, other.endpoints) && profile.cluster === other.cluster;

@@ -1,11 +1,12 @@
-import { chmodSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { writePrivateFile } from '../../node/common/private_file.ts';
 import type { Environment } from '../../shared/lib/command.ts';
 import { Failure } from '../failure.ts';
 import { isSameTarget, type Login, type Logins, type Profile } from './login.ts';
 import { areUnrelated, isSameFolder, type Place, type Project, projectAt } from './project.ts';
-import { isOwn } from './ties.ts';
+import { hasTwin, isOwn } from './ties.ts';
 
 /** When and where a name was last saved or selected. */
 type Stamp = Pick<Login, 'order' | 'repository' | 'typedIn'>;
@@ -29,9 +30,8 @@ export interface ProfilesFile extends Partial<Scope> {
 }
 
 /** The file in the user's directory for configuration, which all releases share. */
-export function profilesPath({ XDG_CONFIG_HOME, APPDATA, HOME = homedir() }: Environment): string {
-  return join(XDG_CONFIG_HOME || APPDATA || join(HOME, '.config'), 'edgetcd', 'profiles.json');
-}
+export const profilesPath = ({ XDG_CONFIG_HOME, APPDATA, HOME = homedir() }: Environment) =>
+  join(XDG_CONFIG_HOME || APPDATA || join(HOME, '.config'), 'edgetcd', 'profiles.json');
 
 /** An earlier release erases what it does not know from the shared file, but leaves this copy. */
 const copyPath = (environment: Environment) =>
@@ -56,14 +56,7 @@ function readFile(path: string): ProfilesFile | null {
 /** Only the user may read the files, because they may contain passwords. */
 export function writeProfiles(environment: Environment, scopes: Scopes): void {
   const text = `${JSON.stringify(fileOf(scopes), null, 2)}\n`;
-  for (const path of [copyPath(environment), profilesPath(environment)]) {
-    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-    const part = `${path}.part`;
-    writeFileSync(part, text, { mode: 0o600 });
-    // An earlier part may have another mode.
-    chmodSync(part, 0o600);
-    renameSync(part, path);
-  }
+  for (const pathOf of [copyPath, profilesPath]) writePrivateFile(pathOf(environment), text, 0o700);
 }
 
 export function fileOf(scopes: Scopes): ProfilesFile {
@@ -71,9 +64,8 @@ export function fileOf(scopes: Scopes): ProfilesFile {
   return { profiles: {}, ...scopes.get(null), projects };
 }
 
-function scopesIn({ projects = {}, current, profiles = {}, stamps }: ProfilesFile): Scopes {
-  return new Map([[null, { current, profiles, stamps }], ...Object.entries(projects)]);
-}
+const scopesIn = ({ projects = {}, current, profiles = {}, stamps }: ProfilesFile): Scopes =>
+  new Map([[null, { current, profiles, stamps }], ...Object.entries(projects)]);
 
 const entryOf = <T>(table: Readonly<Record<string, T>> | undefined, name: string | undefined) =>
   table && name !== undefined && Object.hasOwn(table, name) ? table[name] : undefined;
@@ -167,7 +159,8 @@ export function withLogin(before: Scopes, place: Place, name: string, profile: P
   const profiles: Scope['profiles'] = Object.assign({}, ...parts.map((it) => it.profiles));
   const stamp = { [name]: { order: nextOrder(before), repository, ...(!isHome && { typedIn }) } };
   const stamps = Object.assign({}, ...parts.map((it) => it.stamps), stamp);
-  const scope = { current: name, profiles, stamps, project };
+  const recorded = project && { ...project, hadTwin: hasTwin(project, project, place) };
+  const scope = { current: name, profiles, stamps, project: recorded };
   const [meaning, other] = meaningsOf(scopes.set(folder, scope), folder, name);
   if (meaning === profile && other === undefined) return scopes;
   return scopes.set(folder, { ...scope, profiles: { ...profiles, [name]: profile } });

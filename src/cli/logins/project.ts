@@ -31,6 +31,8 @@ export interface Project extends Site {
   readonly inode?: number | undefined;
   /** A new folder may get the inode of a deleted one. Release 0.6.0 has not recorded this. */
   readonly createdMs?: number | undefined;
+  /** At the login, its repository had another Worker of its name. */
+  readonly hadTwin?: boolean | undefined;
   /** The Workers that it binds. */
   readonly services?: readonly string[] | undefined;
 }
@@ -74,7 +76,8 @@ export function projectAt(folder: string, was?: Project): Project | null {
   const path = FILES.map((name) => join(folder, name)).find(existsSync);
   if (path === undefined) return null;
   const { ino: inode, birthtimeMs: createdMs } = statSync(folder);
-  return Object.assign(siteAt(folder, was), { inode, createdMs }, workerIn(path));
+  const facts = { inode, createdMs, hadTwin: was?.hadTwin, ...workerIn(path) };
+  return Object.assign(siteAt(folder, was), facts);
 }
 
 export const placeAt = (folder: string, isHome: boolean): Place =>

@@ -23,9 +23,11 @@ export function isClone(here: Project, login: Login, place: Place): boolean {
   const isBeside = project.repository === here.repository;
   if (isGone && isBeside && contains(here.folder, project.folder)) return true;
   if (shareHistory(project, here)) {
-    // The path counts only in a repository that has two Workers of the name.
-    const isTwin = (it: Project) => it.worker === here.worker && it.folder !== here.folder;
-    return pathOf(project) === pathOf(here) || !workersIn(here, project, place).some(isTwin);
+    if (pathOf(project) === pathOf(here)) return true;
+    // Another path may mean another Worker: one of two with the name, or one of a template's copy.
+    const { origin, repository, hadTwin } = project;
+    const isFork = origin && here.origin && ![origin, repository].includes(here.origin);
+    return !hadTwin && !isFork && !hasTwin(here, project, place);
   }
   // A login from before `git init` has no history, but a clone records the folder of its source.
   const source = here.origin && join(here.origin, pathOf(here));
@@ -106,6 +108,11 @@ export function competes(login: Login, own: Login, here: Project, place: Place):
 }
 
 export const contains = (folder: string, path: string) => (path + sep).startsWith(folder + sep);
+
+export const hasTwin = (here: Project, other: Project, place: Place) =>
+  workersIn(here, other, place).some(
+    (it) => it.worker === here.worker && it.folder !== here.folder,
+  );
 
 function shareHistory(one: Site, other: Site): boolean {
   if (one.firstCommit && other.firstCommit) return one.firstCommit === other.firstCommit;
