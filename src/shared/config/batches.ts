@@ -44,6 +44,8 @@ export const batchLimits = {
   pauseMs: 50,
   /** How long finished calls wait for the others, such as a write under a read lease. */
   lateMs: 20,
+  /** They wait that long once more for so many open writes: about the tickets of one round trip. */
+  lateWrites: 4,
   /** How long a member keeps the reply to a late call. Many may wait for a connection. */
   ticketMs: 15_000,
   /** The request that has sent a batch shows at this interval that it still runs. */

@@ -27,6 +27,7 @@ describe('a batch at a member', () => {
       await pause(2_500);
     }
     if (body === 'refused') return { ...ok(''), status: 503, retry: true };
+    if (body === 'next commit') await pause(70);
     if (body === 'slow') await pause(2_500);
     if (body !== 'stream') return ok(body);
     const stream = new ReadableStream({ cancel });
@@ -62,6 +63,19 @@ describe('a batch at a member', () => {
     const large = 'x'.repeat(batchLimits.valueCharsMax);
     const [first, ...rest] = (await serve(PUT, large, large, large)) as LateCall[];
     expect([first, ...(await Promise.all(rest.map(fetched)))]).toEqual(Array(3).fill(ok(large)));
+  });
+
+  it.each([
+    ['waits for many writes of the next commit', PUT, 'next commit', 20, 0],
+    ['does not wait for a few of them', PUT, 'next commit', 4, 4],
+    ['does not wait for many reads', GET, 'next commit', 20, 20],
+    ['does not wait for many writes under a read lease', PUT, 'kept', 20, 20],
+  ])('%s', async (_, path, body, count, tickets) => {
+    const ended = vi.fn();
+    void serve(path, 'a', ...Array(count).fill(body)).then(ended);
+    await vi.advanceTimersByTimeAsync(tickets > 0 ? batchLimits.lateMs : 70);
+    expect(ended.mock.lastCall?.[0].filter((it: LateCall) => it.ticket)).toHaveLength(tickets);
+    await vi.runAllTimersAsync();
   });
 
   it('keeps the reply to a slow write for a while', async () => {

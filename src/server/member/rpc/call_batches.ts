@@ -65,14 +65,12 @@ export class CallBatches {
         const all = served.map(({ path, reply }, i) =>
           results[i] === undefined ? this.#defer(path, reply) : results[i],
         );
-        // The gateway tries another member only if the whole reply says so.
-        const refusals = all.filter(
-          (each): each is CallReply => each !== null && 'retry' in each && each.retry,
-        );
-        resolve((refusals.length === all.length && refusals[0]) || this.#replyOf(all));
+        resolve(refusalOf(all) ?? this.#replyOf(all));
       };
+      // Reads may be long, and a write that is kept waits for read leases.
+      let mayBeSlow = isRead(withoutPrefix(calls[0]?.[0] ?? '', IF_ROOM_PREFIX));
       const endSoon = () => {
-        if (!isEnding) this.#environment.setTimer(end, batchLimits.lateMs);
+        if (!isEnding) this.#endLate(end, () => (mayBeSlow ? 0 : open));
         isEnding = true;
       };
       const served = calls.map(([given, body, context], i) => {
@@ -83,13 +81,14 @@ export class CallBatches {
           results[i] = null;
           return false;
         };
-        // The gateway gets the room of a large write back while that waits for read leases.
-        const own = body.length < limits.largeBodyBytes ? context : { ...context, onKept: endSoon };
-        const reply = this.#dispatcher.call(
-          path,
-          body,
-          path === given ? own : { ...own, takeRoom },
-        );
+        const onKept = () => {
+          mayBeSlow = true;
+          // The gateway gets the room of a large write back while that waits for read leases.
+          if (body.length >= limits.largeBodyBytes) endSoon();
+        };
+        const own = isRead(path) ? context : { ...context, onKept };
+        const checked = path === given ? own : { ...own, takeRoom };
+        const reply = this.#dispatcher.call(path, body, checked);
         inBackground(
           reply.then((done) => {
             const isServed = results[i] !== null;
@@ -126,6 +125,14 @@ export class CallBatches {
     const late = this.#late.get(ticket);
     this.#forget(ticket);
     return this.#replyOf([(await late?.reply) ?? null]);
+  }
+
+  /** Each ticket costs a request, so many open writes are worth waiting for their commit. */
+  #endLate(end: () => void, openWrites: () => number, waits = 1): void {
+    this.#environment.setTimer(() => {
+      if (openWrites() <= waits * batchLimits.lateWrites) end();
+      else this.#endLate(end, openWrites, waits + 1);
+    }, batchLimits.lateMs);
   }
 
   /** The gateway takes the hints of a batch from its outer reply. */
@@ -170,6 +177,12 @@ export class CallBatches {
     this.#keptChars += charsOf(done);
     if (this.#keptChars > batchLimits.keptCharsMax) this.#forget(ticket);
   }
+}
+
+/** The gateway tries another member only if the whole reply says so. */
+function refusalOf(all: readonly BatchResult[]): CallReply | undefined {
+  const isRefusal = (it: BatchResult): it is CallReply => it !== null && 'retry' in it && it.retry;
+  return all.every(isRefusal) ? all[0] : undefined;
 }
 
 /** A stream has its own budget: see response_encoder.ts. */
