@@ -93,7 +93,7 @@ export const ACCEPTED: readonly Accepted[] = [
       workload === 'update' &&
       bystander === 'same key' &&
       own === 'nothing' &&
-      later <= 5 * earlier &&
+      later <= 3 * earlier &&
       billRatio <= 1,
     reason: 'A busy client waits while it gives way to another one, which 0.6.0 starves.',
   },

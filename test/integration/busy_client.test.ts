@@ -22,16 +22,28 @@ async function clientOf(slow: SlowSite, tripMs = 10, member?: string): Promise<E
   return slow.site.client({ binding: { fetch }, timeoutMs: 10_000 });
 }
 
-/** Runs four visits while four workers of the job update the key. */
+/** Runs four visits once four workers of the job have updated the key for a while. */
 async function besideJob(slow: SlowSite, job: Etcd, visit: () => Promise<unknown>) {
   let visits = 0;
   const work = async () => {
     while (visits < 4) await job.update('totals', add);
   };
   const visiting = async () => {
+    await slow.sleep(2_000);
     for (; visits < 4; visits++) await slow.sleep(300).then(visit);
   };
   await Promise.all([all(4, work), visiting()]);
+}
+
+/** Makes so many updates at random moments of 15 s. @returns their times */
+function arrivals(slow: SlowSite, etcd: Etcd, count: number): Promise<number[]> {
+  const prng = seededPrng(count);
+  return all(count, async () => {
+    await slow.sleep(Math.round(15_000 * prng.next()));
+    const startMs = Date.now();
+    await etcd.update('totals', add);
+    return Date.now() - startMs;
+  });
 }
 
 async function swap(slow: SlowSite, etcd: Etcd): Promise<void> {
@@ -90,6 +102,18 @@ describe('a busy client keeps its speed', () => {
       expect(Date.now() - startMs).toBe(100 * 40 + 10);
     }));
 
+  it('near the limit of its key, beside a transaction that never wins', () =>
+    run(boundSite(1), async (slow) => {
+      const [job, other] = [await clientOf(slow, 70), await clientOf(slow)];
+      const { revision } = await job.put('totals', 0);
+      await job.put('totals', 0);
+      const stale = () => other.if('totals', 'Mod', '==', revision).then(other.put('totals'));
+      const loser = setInterval(() => void stale().commit(), 1_000);
+      const timesMs = await arrivals(slow, job, 120);
+      clearInterval(loser);
+      expect(timesMs.filter((ms) => ms > 1_500).length).toBeLessThan(timesMs.length / 10);
+    }));
+
   it('beside a second one, so both serve bursts that need nearly all of their time', () =>
     run(boundSite(1), async (slow) => {
       const clients = [await clientOf(slow), await clientOf(slow)];
@@ -100,15 +124,7 @@ describe('a busy client keeps its speed', () => {
   it('beside a distant client that updates now and then', () =>
     run(boundSite(1), async (slow) => {
       const [near, far] = [await clientOf(slow, 4), await clientOf(slow, 150)];
-      const prng = seededPrng(1);
-      const timesMs = (etcd: Etcd, count: number) =>
-        all(count, async () => {
-          await slow.sleep(Math.round(15_000 * prng.next()));
-          const startMs = Date.now();
-          await etcd.update('totals', add);
-          return Date.now() - startMs;
-        });
-      const [own] = await Promise.all([timesMs(near, 180), timesMs(far, 7)]);
+      const [own] = await Promise.all([arrivals(slow, near, 180), arrivals(slow, far, 7)]);
       expect(own.filter((ms) => ms > 1_000).length).toBeLessThan(own.length / 10);
     }));
 });

@@ -1,4 +1,4 @@
-import type { KeyValue } from '../../shared/api/gen/messages.ts';
+import type { Backoff, KeyValue } from '../../shared/api/gen/messages.ts';
 import { mayWakeOthers } from '../../shared/lib/cross_request.ts';
 import { deadlineExceeded } from '../error.ts';
 import { HangUp, type Limits, nowMs, sleep } from '../limits.ts';
@@ -16,10 +16,11 @@ const CHECK_MS_PER_WAITER = 5;
 /** A request that the platform has ended never leaves its line. */
 const LINE_MS_MAX = 60_000;
 /**
- * etcd and earlier releases do not say whether another client waits. There a line reads in every
- * third turn, once it has lasted this long without growing: a line that grows cannot afford that.
+ * A gap may help nobody, unless its client has a turn. A line that grows cannot afford that, so it
+ * leaves such gaps only once it has lasted this long without growing.
  */
 const STEADY_LINE_MS = 2_000;
+/** Without advice, as from etcd or an earlier release, a line assumes that another client waits. */
 const UNREAD_TURNS_MAX = 2;
 /** A line gives way only while its calls have this multiple of the time that they need. */
 const SPARE_TIME = 1.5;
@@ -43,8 +44,8 @@ interface Line {
   unreadTurns: number;
   /** How long the last holder took to compute its value and write it. */
   turnMs: number;
-  /** The pause that the member has asked for after the last write. Null: it gives no advice. */
-  gapMs: number | null;
+  /** The member's advice after the last write. */
+  advice: Backoff | undefined;
   /** When a function last overstayed its turn. */
   stalledMs: number;
   /** The newest that one of them has read or written. */
@@ -161,11 +162,12 @@ export class Turn {
    */
   async giveWay(): Promise<boolean> {
     const line = this.#line;
-    if (line.holder?.turn !== this || line.gapMs === 0) return false;
-    const isSteady = nowMs() >= line.grewMs + STEADY_LINE_MS;
-    if (line.gapMs === null && (!isSteady || line.unreadTurns++ < UNREAD_TURNS_MAX)) return false;
+    const { advice } = line;
+    const askedMs = advice?.pauseMs ?? 0;
+    if (line.holder?.turn !== this) return false;
+    if (!advice?.hasTurn && nowMs() < line.grewMs + STEADY_LINE_MS) return false;
+    if (advice ? askedMs === 0 : line.unreadTurns++ < UNREAD_TURNS_MAX) return false;
     const { signal, deadlineMs } = this.#limits;
-    const askedMs = line.gapMs ?? 0;
     const delayMs = nowMs() + askedMs - this.#startMs;
     const gapMs = delayMs < Math.min(DELAY_MS_MAX, (deadlineMs - nowMs()) / 2) ? askedMs : 0;
     const endMs = nowMs() + gapMs + SPARE_TIME * line.calls * line.turnMs;
@@ -177,8 +179,8 @@ export class Turn {
     return true;
   }
 
-  wrote(seen: Seen, gapMs: number | null): void {
-    this.#line.gapMs = gapMs;
+  wrote(seen: Seen, advice: Backoff | undefined): void {
+    this.#line.advice = advice;
     this.#hasWritten = true;
     this.#line.turnMs = nowMs() - this.#seenMs;
     this.#share(seen);
@@ -248,7 +250,7 @@ function newLine(): Line {
     joinedMs: 0,
     unreadTurns: 0,
     turnMs: 0,
-    gapMs: 0,
+    advice: undefined,
     stalledMs: -Infinity,
     newest: null,
     holder: null,

@@ -65,7 +65,7 @@ export async function update(
     const { lease = 0n } = txn.responses[1]?.responseRange?.kvs[0] ?? kv ?? {};
     const written = { key, createRevision, modRevision: revision, version: version + 1, lease };
     const after = { revision, kv: value ? { ...written, value } : undefined };
-    turn.wrote(after, txn.backoff?.pauseMs ?? null);
+    turn.wrote(after, txn.backoff);
     return after;
   };
   try {

@@ -9,15 +9,16 @@ import type { Node } from '../raft_node/node.ts';
 
 /** The recent races for one key. */
 interface Race {
-  /** The losses since such a caller last won, and the time of the last one. */
+  /** The losses since such a caller last won, and the times of the first and the last. */
   losses: number;
+  firstLostMs: number;
   lostMs: number;
   /** The key's revision at this member's last win or loss. */
   revision: number;
   loggedMs: number;
 }
 
-const NO_RACE: Race = { losses: 0, lostMs: 0, revision: 0, loggedMs: -Infinity };
+const NO_RACE: Race = { losses: 0, firstLostMs: 0, lostMs: 0, revision: 0, loggedMs: -Infinity };
 
 /**
  * Knows the keys for which a caller waits that this member cannot give a turn: a hand-written
@@ -48,6 +49,7 @@ export class RaceLosers {
       if (!race) continue;
       race.losses = succeeded ? 0 : lossesOf(race, nowMs) + 1;
       race.lostMs = nowMs;
+      if (race.losses === 1) race.firstLostMs = nowMs;
     }
   }
 
@@ -59,11 +61,12 @@ export class RaceLosers {
     }
   }
 
-  /** The pause that a winner should leave. It grows until a loser has got through. */
-  gapMs(key: string): number {
+  /** The pause that a winner should leave. It grows with each loss. Null: none has helped. */
+  gapMs(key: string): number | null {
     const race = this.#races.get(key);
-    const losses = race ? lossesOf(race, this.#environment.nowMs()) : 0;
-    return Math.min(raceLimits.loserGapMsMax, raceLimits.loserGapMs * losses);
+    if (!race || lossesOf(race, this.#environment.nowMs()) === 0) return 0;
+    if (race.lostMs > race.firstLostMs + raceLimits.loserHelpedMs) return null;
+    return Math.min(raceLimits.loserGapMsMax, raceLimits.loserGapMs * race.losses);
   }
 
   /**

@@ -867,7 +867,8 @@ export type Backoff = Message<"etcdserverpb.Backoff"> & {
   isOverloaded: boolean;
 
   /**
-   * The winners leave a gap for this caller, so it should pause no longer than `pause_ms`.
+   * The winners leave a gap for this caller, so it should pause no longer than `pause_ms`. After
+   * a success: the caller that needs the pause has a turn, so it will use it.
    *
    * @generated from field: bool has_turn = 3;
    */

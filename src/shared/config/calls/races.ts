@@ -34,20 +34,24 @@ export const raceLimits = {
   /**
    * In a lasting overload first attempts keep the key busy, and retries only fill the member's
    * thread. So the allowed backlog falls with this power of the share that is served, and each
-   * refusal in a window takes retries away. `bench --overload` and `--busy-key` judge these numbers.
+   * refusal in a window takes retries away. `bench --overload` and `--busy-key` judge them.
    */
   backlogExponent: 8,
   retriesPerRefusal: 8,
   retriesMin: 10,
+  /** A caller with this multiple of the refused ones' timeout keeps its whole backlog. */
+  patientFactor: 1.25,
   /** A loser's next write follows its pause by this multiple of its time to read and compute. */
   gapFactor: 2.25,
   /** Winners leave only so long a gap before that write, because a client's turn lasts a second. */
   gapMsMax: 750,
   /** A loser that sets its own pauses has tried again by then, if it ever does. */
   loserWaitsMs: 1_500,
-  /** Winners pause so much longer with each of its losses. It may never fit, so there is a limit. */
+  /** Winners pause so much longer with each of its losses, but it may never fit into a gap. */
   loserGapMs: 3,
   loserGapMsMax: 40,
+  /** Gaps that have let no such loser through within a client's default timeout never will. */
+  loserHelpedMs: 10_000,
   /** A member logs one loser of a key in this time, so that the other members know of them. */
   loserLoggedMs: 500,
 } as const;

@@ -76,3 +76,10 @@ it('refuses no waiter of a burst for the sake of a few newcomers', () => {
   for (let i = 0; i < 5; i++) expect(lost(3_000, 0, 10_000).isOverloaded).toBe(true);
   expect(lost(3_000, 500, 10_000).isOverloaded).toBe(false);
 });
+
+it('admits a patient caller while it refuses many that have little time', () => {
+  const lost = crowded(100);
+  const hasty = Array.from({ length: 200 }, (_, i) => lost(3_000 + 5 * i, 0, 1_000));
+  expect(hasty.every(({ isOverloaded }) => isOverloaded)).toBe(true);
+  expect(lost(4_000, 0, 10_000).isOverloaded).toBe(false);
+});

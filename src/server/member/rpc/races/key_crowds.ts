@@ -14,6 +14,8 @@ interface Crowd extends Current {
   /** The callers that have lost their first attempt, and those of them that were refused. */
   newcomers: number;
   refused: number;
+  /** The longest timeout among those. It fades too. */
+  refusedTimeoutMs: number;
   /** The callers that pause. Each counts with the share of a window that its pause has taken. */
   waiters: number;
   /** When the crowd was last so small that it needed no advice. */
@@ -77,6 +79,7 @@ export class KeyCrowds {
       changes: 0,
       newcomers: 0,
       refused: 0,
+      refusedTimeoutMs: 0,
       waiters: 0,
       calmMs: last?.calmMs ?? atMs,
       wonMs: last?.wonMs ?? -Infinity,
@@ -85,7 +88,13 @@ export class KeyCrowds {
     };
     if (last) {
       const kept = Math.exp((last.atMs - atMs) / raceLimits.windowMs);
-      for (const count of ['changes', 'newcomers', 'refused', 'waiters'] as const) {
+      for (const count of [
+        'changes',
+        'newcomers',
+        'refused',
+        'refusedTimeoutMs',
+        'waiters',
+      ] as const) {
         crowd[count] = kept * last[count];
       }
       // The version begins again after a deletion. Changes during a lull say nothing of the pace.
@@ -98,8 +107,8 @@ export class KeyCrowds {
 }
 
 /**
- * One loser at a time gets a turn. It pauses until the next winner has learnt of that, then it reads
- * and computes, and its reply and its write take another round trip.
+ * One loser at a time gets a turn. It pauses until the next winner has learnt of that. Then it
+ * reads and computes, and its reply and its write take another round trip.
  */
 function takesTurn(crowd: Crowd, { preparedMs }: Attempt): boolean {
   const { gapMsMax, gapFactor, windowMs } = raceLimits;
@@ -133,12 +142,17 @@ function retriesOf(crowd: Crowd): number {
 function refuses(crowd: Crowd, { pausedMs, timeoutMs }: Attempt): boolean {
   const pace = paceOf(crowd);
   const { windowMs, backlogExponent, fewCallers, waiterPatience } = raceLimits;
-  const servedShare = pace / (pace + excessOf(crowd));
+  // The refusals of callers that have much less time say nothing of this one.
+  const isPatient = timeoutMs > raceLimits.patientFactor * crowd.refusedTimeoutMs;
+  const servedShare = isPatient ? 1 : pace / (pace + excessOf(crowd));
   const backlogMs = timeoutMs * servedShare ** backlogExponent;
   const allowed = Math.max(fewCallers, (pace * backlogMs) / windowMs);
   const isNewcomer = pausedMs === 0;
   const isRefused = crowd.waiters > allowed * (isNewcomer ? 1 : waiterPatience);
-  if (isNewcomer && isRefused) crowd.refused++;
+  if (isNewcomer && isRefused) {
+    crowd.refused++;
+    crowd.refusedTimeoutMs = Math.max(crowd.refusedTimeoutMs, timeoutMs);
+  }
   // Pauses would show these two only a window later, and until then all would get the same answer.
   if (isNewcomer && !isRefused && crowd.refused >= 1) crowd.waiters++;
   if (!isNewcomer && isRefused) crowd.waiters = Math.max(0, crowd.waiters - 1);

@@ -149,8 +149,11 @@ export class Races {
     if (!first || machine.isTorn) return undefined;
     const [key, nowMs] = [mapKey(first.key), environment.nowMs()];
     if (!succeeded) return this.#crowds.lost(key, machine.reads.summary(first.key), attempt, nowMs);
-    const pauseMs = Math.max(raceLosers.gapMs(key), this.#crowds.won(key, attempt, nowMs));
-    return { $typeName: 'etcdserverpb.Backoff', pauseMs, isOverloaded: false, hasTurn: false };
+    const turnMs = this.#crowds.won(key, attempt, nowMs);
+    const pauseMs = turnMs || raceLosers.gapMs(key);
+    // Without advice a winner leaves a few short gaps, which cost it little.
+    if (pauseMs === null) return undefined;
+    return { $typeName: 'etcdserverpb.Backoff', pauseMs, isOverloaded: false, hasTurn: turnMs > 0 };
   }
 
   #contextOf({ call, startMs }: Racer): CallContext {
