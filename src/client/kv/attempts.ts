@@ -14,6 +14,12 @@ const PAUSE_SHARE = 1 / 8;
 const LAST_PAUSE_MS = 100;
 /** After so many conflicts a caller asks for a turn. A short burst of its rival is over by then. */
 const TURN_CONFLICTS = 3;
+/**
+ * The turn of a slow caller costs its rival more. So it first waits for this multiple of its time
+ * to read and compute, but for at most this share of its timeout.
+ */
+const TURN_WAIT = 20;
+const TURN_WAIT_SHARE = 1 / 4;
 
 const OVERLOADED =
   'more clients change this key than it can serve, and this change was not made: ' +
@@ -25,6 +31,7 @@ export class Attempts {
   readonly #limits: Limits;
   readonly #turn: Turn | undefined;
   readonly #timeoutMs: number;
+  readonly #startMs = nowMs();
   #conflicts = 0;
   #pausedMs = 0;
   #resumedMs = 0;
@@ -53,9 +60,7 @@ export class Attempts {
     if (this.#wasSlow) this.#reserve(readyMs);
     this.#requireTime(0);
     const timeoutMs = this.#timeoutMs < 2 ** 32 ? this.#timeoutMs : 0;
-    // Two long lines would lose their time in taking turns, so they ask later.
-    const needsTurn = this.#conflicts >= TURN_CONFLICTS + Math.log2(this.#turn?.calls ?? 1);
-    const preparedMs = needsTurn ? readyMs : 0;
+    const preparedMs = this.#needsTurn(readyMs) ? readyMs : 0;
     const asking = { ...request, attempt: { pausedMs: this.#pausedMs, timeoutMs, preparedMs } };
     const response = await callWithDeadlines(this.#calls, '/v3/kv/txn', asking, this.#limits);
     if (response.backoff?.isOverloaded) throw new EtcdError(Code.aborted, OVERLOADED);
@@ -86,6 +91,13 @@ export class Attempts {
     this.#pausedMs = Math.ceil(pauseMs);
     await sleep(pauseMs, this.#limits.signal, this.#calls.closed);
     this.#resumedMs = nowMs();
+  }
+
+  #needsTurn(readyMs: number): boolean {
+    // Two long lines would lose their time in taking turns, so they ask later.
+    if (this.#conflicts < TURN_CONFLICTS + Math.log2(this.#turn?.calls ?? 1)) return false;
+    const waitMs = Math.min(TURN_WAIT * readyMs, TURN_WAIT_SHARE * this.#timeoutMs);
+    return nowMs() >= this.#startMs + waitMs;
   }
 
   #reserve(tookMs: number): void {
