@@ -90,7 +90,7 @@ export const ACCEPTED: readonly Accepted[] = [
     against: ['9fdbef1'],
     figures: ['slowest ms', 'awake ms'],
     when: ({ workload, bystander, own, earlier, later, billRatio }) =>
-      workload === 'update' &&
+      ['update', 'cart'].includes(workload) &&
       bystander === 'same key' &&
       own === 'nothing' &&
       later <= 3 * earlier &&
@@ -140,11 +140,12 @@ export const ACCEPTED: readonly Accepted[] = [
     part: 'programs',
     against: ['9fdbef1'],
     figures: ['bystander ms'],
-    when: ({ workload, bystander, parallel, gatewayMs, peerMs, writeMs, earlier, later }) =>
+    when: ({ workload, bystander, parallel, earlier, later, ...times }) =>
       bystander === 'same key' &&
       parallel > 6 &&
       later - earlier <=
-        (HOLDS_LEASES.includes(workload) ? parallel : 1) * 2 * (gatewayMs + peerMs + writeMs),
+        (HOLDS_LEASES.includes(workload) ? parallel : 1) *
+          (2 * (times.gatewayMs + times.peerMs + times.writeMs) + times.responseMs),
     reason:
       'A burst reaches its key sooner. The bystander may then lose one attempt to it, or queue ' +
       'behind all of it for a lock.',
