@@ -4,7 +4,7 @@ import { Code, deadlineExceeded, EtcdError } from '../error.ts';
 import { type Limits, nowMs, sleep } from '../limits.ts';
 import { Calls } from '../transport/calls.ts';
 import type { Init } from '../transport/channel.ts';
-import type { Turn } from './turn.ts';
+import type { Line } from './turn.ts';
 
 /** A write needs this multiple of the longest one before it, but no time for another stall. */
 const RESERVE = 1.5;
@@ -16,20 +16,15 @@ const LAST_PAUSE_MS = 100;
 const TURN_CONFLICTS = 3;
 /**
  * The turn of a slow caller costs its rival more. So it first waits for this multiple of its time
- * to read and compute, but for at most this share of its timeout.
+ * to read and compute, but for at most a quarter of its timeout.
  */
 const TURN_WAIT = 20;
-const TURN_WAIT_SHARE = 1 / 4;
-
-const OVERLOADED =
-  'more clients change this key than it can serve, and this change was not made: ' +
-  'try later, count with increment(), or spread the data over more keys';
 
 /** Paces the attempts of one operation that reads, and then writes if nothing has changed. */
 export class Attempts {
   readonly #calls: Calls;
   readonly #limits: Limits;
-  readonly #turn: Turn | undefined;
+  readonly #line: Readonly<Line> | undefined;
   readonly #timeoutMs: number;
   readonly #startMs = nowMs();
   #conflicts = 0;
@@ -42,8 +37,8 @@ export class Attempts {
   /** The last write may have met a stall. The read after it shows whether the cluster is slow. */
   #wasSlow = false;
 
-  constructor(calls: Calls, limits: Limits, turn?: Turn) {
-    this.#turn = turn;
+  constructor(calls: Calls, limits: Limits, line?: Readonly<Line>) {
+    this.#line = line;
     this.#calls = calls;
     this.#limits = limits;
     this.#timeoutMs = Math.ceil(limits.deadlineMs - nowMs());
@@ -56,15 +51,25 @@ export class Attempts {
    */
   async commit(request: Init<TxnRequest>): Promise<TxnResponse> {
     const sentMs = nowMs();
-    const readyMs = Math.max(1, Math.ceil(sentMs - this.#resumedMs));
+    const readyMs = Math.ceil(sentMs - this.#resumedMs);
     if (this.#wasSlow) this.#reserve(readyMs);
     this.#requireTime(0);
     const timeoutMs = this.#timeoutMs < 2 ** 32 ? this.#timeoutMs : 0;
-    const preparedMs = this.#needsTurn(readyMs) ? readyMs : 0;
+    // Two long lines would lose their time in taking turns, so they ask later.
+    const needsTurn =
+      this.#conflicts >= TURN_CONFLICTS + Math.log2(this.#line?.calls ?? 1) &&
+      sentMs - this.#startMs >= Math.min(TURN_WAIT * readyMs, this.#timeoutMs / 4);
+    const preparedMs = needsTurn ? readyMs : 0;
     const asking = { ...request, attempt: { pausedMs: this.#pausedMs, timeoutMs, preparedMs } };
     const response = await callWithDeadlines(this.#calls, '/v3/kv/txn', asking, this.#limits);
-    if (response.backoff?.isOverloaded) throw new EtcdError(Code.aborted, OVERLOADED);
     this.#backoff = response.backoff;
+    if (this.#backoff?.isOverloaded) {
+      throw new EtcdError(
+        Code.aborted,
+        'more clients change this key than it can serve, and this change was not made: ' +
+          'try later, count with increment(), or spread the data over more keys',
+      );
+    }
     this.#wasSlow = nowMs() - sentMs > RESERVE_MS_MAX;
     if (!this.#wasSlow) this.#reserve(nowMs() - sentMs);
     return response;
@@ -77,7 +82,7 @@ export class Attempts {
   async pause(): Promise<void> {
     let pauseMs = Calls.pauseMs(++this.#conflicts);
     if (this.#backoff?.hasTurn) {
-      pauseMs = Math.max(1, this.#backoff.pauseMs);
+      pauseMs = this.#backoff.pauseMs;
     } else if (this.#backoff) {
       // The caller that has waited longest would otherwise get the fewest further attempts.
       // But after pauses that are shorter than their attempts, distant callers would stay in step.
@@ -93,20 +98,13 @@ export class Attempts {
     this.#resumedMs = nowMs();
   }
 
-  #needsTurn(readyMs: number): boolean {
-    // Two long lines would lose their time in taking turns, so they ask later.
-    if (this.#conflicts < TURN_CONFLICTS + Math.log2(this.#turn?.calls ?? 1)) return false;
-    const waitMs = Math.min(TURN_WAIT * readyMs, TURN_WAIT_SHARE * this.#timeoutMs);
-    return nowMs() >= this.#startMs + waitMs;
-  }
-
   #reserve(tookMs: number): void {
     this.#reserveMs = Math.max(this.#reserveMs, Math.min(RESERVE_MS_MAX, RESERVE * tookMs));
   }
 
   #requireTime(afterMs: number): void {
     // The client's other calls may have shown that an outage is over.
-    const reserveMs = Math.min(this.#reserveMs, RESERVE * (this.#turn?.turnMs || Infinity));
+    const reserveMs = Math.min(this.#reserveMs, RESERVE * (this.#line?.turnMs || Infinity));
     if (nowMs() + afterMs + reserveMs >= this.#limits.deadlineMs) throw deadlineExceeded('none');
   }
 }

@@ -34,7 +34,7 @@ export interface Seen {
 }
 
 /** The open updates of one key. */
-interface Line {
+export interface Line {
   calls: number;
   callsMax: number;
   /** When the line became as long as that. */
@@ -42,10 +42,10 @@ interface Line {
   joinedMs: number;
   /** The turns since the line last gave way. */
   unreadTurns: number;
-  /** How long the last holder took to compute its value and write it. */
+  /** How long the last holder took to compute its value and write it. Zero: none has written. */
   turnMs: number;
   /** The member's advice after the last write. */
-  advice: Backoff | undefined;
+  advice?: Backoff | undefined;
   /** When a function last overstayed its turn. */
   stalledMs: number;
   /** The newest that one of them has read or written. */
@@ -102,14 +102,8 @@ export class Turn {
     this.#closed = closed;
   }
 
-  /** The client's open updates of this key. */
-  get calls(): number {
-    return this.#line.calls;
-  }
-
-  /** How long the last of them took to compute its value and write it. Zero: none has written. */
-  get turnMs(): number {
-    return this.#line.turnMs;
+  get line(): Readonly<Line> {
+    return this.#line;
   }
 
   /** Awaits a read that the caller has just sent. */
@@ -150,8 +144,7 @@ export class Turn {
       }
     }
     line.waiting.delete(this);
-    const newer = this.#newer;
-    if (newer) return this.#use(newer);
+    if (this.#newer) return this.#use(this.#newer);
     return this.#isDismissed ? this.take() : null;
   }
 
@@ -162,11 +155,10 @@ export class Turn {
    */
   async giveWay(): Promise<boolean> {
     const line = this.#line;
-    const { advice } = line;
-    const askedMs = advice?.pauseMs ?? 0;
+    const askedMs = line.advice?.pauseMs ?? 0;
     if (line.holder?.turn !== this) return false;
-    if (!advice?.hasTurn && nowMs() < line.grewMs + STEADY_LINE_MS) return false;
-    if (advice ? askedMs === 0 : line.unreadTurns++ < UNREAD_TURNS_MAX) return false;
+    if (!line.advice?.hasTurn && nowMs() < line.grewMs + STEADY_LINE_MS) return false;
+    if (line.advice ? askedMs === 0 : line.unreadTurns++ < UNREAD_TURNS_MAX) return false;
     const { signal, deadlineMs } = this.#limits;
     const delayMs = nowMs() + askedMs - this.#startMs;
     const gapMs = delayMs < Math.min(DELAY_MS_MAX, (deadlineMs - nowMs()) / 2) ? askedMs : 0;
@@ -250,7 +242,6 @@ function newLine(): Line {
     joinedMs: 0,
     unreadTurns: 0,
     turnMs: 0,
-    advice: undefined,
     stalledMs: -Infinity,
     newest: null,
     holder: null,

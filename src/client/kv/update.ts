@@ -47,7 +47,7 @@ export async function update(
   const key = space.full(name);
   const limits = calls.limits(options);
   const turn = calls.turn(key, limits);
-  const attempts = new Attempts(calls, limits, turn);
+  const attempts = new Attempts(calls, limits, turn.line);
   /** @returns null after a conflict */
   const write = async ({ kv }: Seen, value: Uint8Array | null): Promise<Seen | null> => {
     const keepsLease = kv && (kv.lease || !ensureTtl);

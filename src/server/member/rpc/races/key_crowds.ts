@@ -51,7 +51,9 @@ export class KeyCrowds {
     const pauseMs = Math.min(windowMs, spreadMs, nowMs - crowd.calmMs);
     const isOverloaded = attempt.timeoutMs > 0 && refuses(crowd, attempt);
     const hasTurn = !isOverloaded && takesTurn(crowd, attempt);
-    const advice = { pauseMs: Math.floor(hasTurn ? crowd.periodMs : pauseMs), hasTurn };
+    // A caller that reports no pause counts as a newcomer.
+    const turnMs = Math.max(1, crowd.periodMs);
+    const advice = { pauseMs: Math.floor(hasTurn ? turnMs : pauseMs), hasTurn };
     return { $typeName: 'etcdserverpb.Backoff', ...advice, isOverloaded };
   }
 
