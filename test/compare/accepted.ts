@@ -140,12 +140,22 @@ export const ACCEPTED: readonly Accepted[] = [
     part: 'programs',
     against: ['9fdbef1'],
     figures: ['bystander ms'],
-    when: ({ workload, bystander, parallel, earlier, later, ...times }) =>
+    when: ({
+      workload,
+      bystander,
+      parallel,
+      gatewayMs,
+      peerMs,
+      writeMs,
+      responseMs,
+      earlier,
+      later,
+    }) =>
       bystander === 'same key' &&
       parallel > 6 &&
       later - earlier <=
         (HOLDS_LEASES.includes(workload) ? parallel : 1) *
-          (2 * (times.gatewayMs + times.peerMs + times.writeMs) + times.responseMs),
+          (2 * (gatewayMs + peerMs + writeMs) + responseMs),
     reason:
       'A burst reaches its key sooner. The bystander may then lose one attempt to it, or queue ' +
       'behind all of it for a lock.',
