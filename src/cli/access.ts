@@ -24,7 +24,7 @@ export type Access = Profile & {
   readonly isNamed?: boolean;
   /** The name in `--user`. A user from a variable or a profile comes with its password. */
   readonly typedUser?: string | undefined;
-  /** What counts instead, in this order, if the cluster rejects a saved token. */
+  /** The command tries these logins in order, if the cluster rejects a saved token. */
   readonly spares?: readonly Spare[];
 };
 

@@ -43,7 +43,7 @@ export interface Place extends Site {
   readonly isHome?: boolean;
   /** Those that contain the folder, from the nearest one to the first with members. */
   readonly projects: readonly Project[];
-  /** What is in another folder now. */
+  /** Reads the project that another folder has now. */
   readonly projectIn: typeof projectAt;
 }
 
