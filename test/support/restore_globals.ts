@@ -1,10 +1,9 @@
-import { afterAll, afterEach, vi } from 'vitest';
+import { afterAll, afterEach } from 'vitest';
 import { budgetCheck } from './event_budget.ts';
+import { restoreGlobals } from './real_globals.ts';
 
 // The next file may run in the same process.
-afterAll(() => {
-  vi.useRealTimers().restoreAllMocks().unstubAllGlobals().unstubAllEnvs();
-});
+afterAll(restoreGlobals);
 
 afterEach(() => {
   const [overrun] = budgetCheck.overruns.splice(0);
