@@ -4,6 +4,7 @@ import { EtcdKV } from '../../src/client/adapters/kv.ts';
 import type { Etcd, EtcdOptions } from '../../src/client/index.ts';
 import { ANONYMOUS, type BatchedCall, IF_ROOM_PREFIX } from '../../src/shared/api/call.ts';
 import { boundSite } from '../support/testing/busy_key.ts';
+import { releaseOf } from '../support/testing/site.ts';
 import type { SlowSite } from '../support/testing/slow_site.ts';
 import { founded, run, STALL_MS } from '../support/testing/stalls.ts';
 
@@ -96,6 +97,23 @@ it('repeats the batch that a deploy cuts in the first minutes of a cluster', () 
     await counting;
     expect(await etcd.get('count').number()).toBe(12);
   }));
+
+it('delays no write at a follower that gets the root password before its leader', async () => {
+  const release = await releaseOf();
+  await run({ variables }, async (slow) => {
+    const [, follower = ''] = (await founded(slow)).members;
+    slow.site.deploy(release, { ETCD_ROOT_PASSWORD: 'secret' }, [slow.site.object(follower)]);
+    const gateway = slow.gateway({ bindingProps: {} });
+    const put = async (i: number) => {
+      const headers = { 'x-etcd-endpoint': follower, 'idempotency-key': `put-${i}` };
+      const init = { method: 'POST', body: '{"key":"YQ=="}', headers };
+      expect((await gateway.fetch('http://etcd/v3/kv/put', init)).status).toBe(200);
+    };
+    await put(-1);
+    expect(await slow.gapMs(2_000, put)).toBeLessThan(500);
+    expect(await bound(slow).auth.enabled()).toBe(false);
+  });
+});
 
 it('batches the calls that wait for a connection, although no request may wake another', () => {
   vi.stubGlobal('Cloudflare', { compatibilityFlags: {} });

@@ -107,11 +107,15 @@ export class Site {
     return this.clock.hurry(Promise.resolve(work), 60_000);
   }
 
-  /** Ends all members. Their rows and alarms stay. */
-  deploy(release: Release, variables: Readonly<Record<string, string>> = {}): void {
+  /** Ends all members, or the given ones of a gradual deployment. Their rows and alarms stay. */
+  deploy(
+    release: Release,
+    variables: Readonly<Record<string, string>> = {},
+    objects = this.#deployment.objects,
+  ): void {
     Object.assign(this.#variables, variables);
     Object.assign(globalThis, { loadWorker: release });
-    for (const object of this.#deployment.objects) object.end();
+    for (const object of objects) object.end();
   }
 
   /** @param name such as `m1` or `clusters/a/m1` */

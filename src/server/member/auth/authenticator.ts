@@ -60,9 +60,11 @@ export class Authenticator {
     if (this.#environment.named?.isIncomplete && !context.isInternal) {
       throw EtcdError.of('incompleteCopy');
     }
-    // A role has a meaning only once the leader has enabled authentication. Root's write with a key
-    // waits once: the cluster would forget that key, and then refuse repeats for two minutes.
-    const waits = admission?.role !== 'root' || (context.idempotency && !hasWaited);
+    // A role has a meaning only once the leader has enabled authentication. Root's first write with
+    // a key waits once: the cluster would forget that key, and then refuse repeats for two minutes.
+    // In a store that is in use, a deploy may bring the password to the leader minutes later.
+    const isFirstWrite = context.idempotency && this.#machine.revision === 1;
+    const waits = admission?.role !== 'root' || (isFirstWrite && !hasWaited);
     if (admission && waits && !isOpen && this.#isPasswordDue) {
       return awaitVersion(this.#environment, this.#node, () => !this.#isPasswordDue).then(() => {
         this.admissions.check(admission);
