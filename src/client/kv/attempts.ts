@@ -9,6 +9,8 @@ import type { Line } from './turn.ts';
 /** A write needs this multiple of the longest one before it, but no time for another stall. */
 const RESERVE = 1.5;
 const RESERVE_MS_MAX = 1_000;
+/** A write that takes this share of a short timeout may have met a stall too. */
+const STALL_SHARE = 1 / 4;
 /** Where a member sets the pace, a pause takes at most this share of the caller's time. */
 const PAUSE_SHARE = 1 / 8;
 const LAST_PAUSE_MS = 100;
@@ -52,7 +54,7 @@ export class Attempts {
   async commit(request: Init<TxnRequest>): Promise<TxnResponse> {
     const sentMs = nowMs();
     const readyMs = Math.ceil(sentMs - this.#resumedMs);
-    if (this.#wasSlow) this.#reserve(readyMs);
+    this.hasRead();
     this.#requireTime(0);
     const timeoutMs = this.#timeoutMs < 2 ** 32 ? this.#timeoutMs : 0;
     // Two long lines would lose their time in taking turns, so they ask later.
@@ -70,7 +72,7 @@ export class Attempts {
           'try later, count with increment(), or spread the data over more keys',
       );
     }
-    this.#wasSlow = nowMs() - sentMs > RESERVE_MS_MAX;
+    this.#wasSlow = nowMs() - sentMs > Math.min(RESERVE_MS_MAX, STALL_SHARE * this.#timeoutMs);
     if (!this.#wasSlow) this.#reserve(nowMs() - sentMs);
     return response;
   }
@@ -96,6 +98,12 @@ export class Attempts {
     this.#pausedMs = Math.ceil(pauseMs);
     await sleep(pauseMs, this.#limits.signal, this.#calls.closed);
     this.#resumedMs = nowMs();
+  }
+
+  /** The read after a pause has ended. The time to compute says nothing about the cluster. */
+  hasRead(): void {
+    if (this.#wasSlow) this.#reserve(nowMs() - this.#resumedMs);
+    this.#wasSlow = false;
   }
 
   #reserve(tookMs: number): void {

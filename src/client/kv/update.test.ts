@@ -163,11 +163,17 @@ it('an update that always loses begins no write that its timeout would cut', asy
   }
 });
 
-it('an update that has lost in a stall uses the rest of its time', async () => {
+it.each([
+  [9_400, 10_000, 0],
+  [500, 1_000, 0],
+  [900, 2_000, 0],
+  [1_100, 3_000, 800],
+])('an update that loses in a stall of %i ms uses all its %i', async (ms, timeoutMs, computeMs) => {
   const server = new Server();
-  server.delaysMs = [5, 9_400];
-  const other = sleep(100).then(() => server.client().update('n', add));
-  await timed(Promise.all([server.etcd.update('n', add, { timeoutMs: 10_000 }), other]));
+  server.delaysMs = [5, ms];
+  const slowly = (kv: KeyValue | null) => sleep(computeMs).then(() => add(kv));
+  const other = sleep(computeMs + 100).then(() => server.client().update('n', add));
+  await timed(Promise.all([server.etcd.update('n', slowly, { timeoutMs }), other]));
   expect(server).toMatchObject({ value: '2', conflicts: 1 });
 });
 

@@ -84,6 +84,7 @@ export async function update(
       if (written) return copyOf(written, space);
       await attempts.pause();
       seen = await turn.read(read(calls, key, limits));
+      attempts.hasRead();
     }
   } finally {
     turn.end();
