@@ -86,6 +86,7 @@ function isAnswer(error: unknown): boolean {
 export class Endpoints {
   readonly #all: readonly Endpoint[];
   #preferred = 0;
+  #returnedTo: Endpoint | undefined;
   /**
    * How often the client moved on to find the leader. The leader may not be among the endpoints, so
    * the number of moves is limited.
@@ -166,9 +167,13 @@ export class Endpoints {
     this.#searchPausedUntilMs = nowMs() + LEADER_SEARCH_PAUSE_MS;
   }
 
-  /** An endpoint that the client has left has responded after all, and before the next one. */
+  /**
+   * An endpoint that the client has left has responded after all, and before the next one. It may
+   * owe that to its head start, so the client does not return to it twice in a row.
+   */
   returnTo(endpoint: Endpoint): void {
-    this.#preferred = this.#all.indexOf(endpoint);
+    if (this.#returnedTo !== endpoint) this.#preferred = this.#all.indexOf(endpoint);
+    this.#returnedTo = endpoint;
   }
 
   /** Does nothing if another call has moved on already. */

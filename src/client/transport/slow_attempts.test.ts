@@ -102,10 +102,11 @@ describe('a slow response', () => {
     expect(await timed(servers.open().get('k'))).toMatchObject([denied, 3]);
   });
 
-  it('has the link for itself while its parts arrive', async () => {
+  it('has the link for itself while its parts arrive, and another attempt still fits', async () => {
     const servers = three(trickling(9, 'ends'));
-    expect(await timed(servers.open().get('k'))).toEqual(['no error', 9]);
+    expect(await timed(servers.open({ timeoutMs: 12_500 }).get('k'))).toEqual(['no error', 9]);
     expect(servers.asked.filter((it) => it.endsWith('range'))).toHaveLength(1);
+    expect(await timed(servers.open().get('k'))).toEqual(['no error', 9]);
   });
 });
 
@@ -116,6 +117,15 @@ describe('a read leaves an endpoint', () => {
     const etcd = new Servers({ a: loses, b: well }).open({ timeoutMs: 600_000 });
     expect(await timed(etcd.get('k'))).toEqual(['no error', 3]);
     expect(signals.map((signal) => signal?.aborted)).toEqual([true]);
+  });
+
+  it.each([
+    ['whose response would outlast the timeout', trickling(20, 'ends'), [7, 0, 0]],
+    ['that has sent the last response slowly', trickling(6, 'ends'), [6, 0, 0]],
+    ['that has won twice by its head start', reading(slow(3_200)), [3, 3, 0]],
+  ])('%s', async (_, a, times) => {
+    const etcd = new Servers({ a, b: reading(slow(300)) }).open();
+    for (const seconds of times) expect(await timed(etcd.get('k'))).toEqual(['no error', seconds]);
   });
 
   it('that dies in the middle of the response', async () => {

@@ -34,7 +34,11 @@ export class SlowAttempts<T> {
     this.#endpoints = endpoints;
   }
 
-  /** Times out at the end of the share, which begins anew with each part of a response. */
+  /**
+   * Times out at the end of the share. That begins anew with each part of a response, because a
+   * second response would slow the client's own link. But the slow link may be the endpoint's, so
+   * the call's last share belongs to the next endpoint, and so do later calls.
+   */
   readonly attempt: Try<T> = (endpoint, context) =>
     new Promise((resolve, reject) => {
       const hangUp = new HangUp(Infinity, context.signal);
@@ -49,9 +53,10 @@ export class SlowAttempts<T> {
       const sent = this.#send(endpoint, own);
       const check = (): void => {
         // The channel reports the end of the whole call, and knows whether it has sent the request.
-        if (heardMs + shareMs >= this.#deadlineMs - 1) return;
-        const leftMs = heardMs + shareMs - nowMs();
+        if (context.deadlineMs >= this.#deadlineMs - 1) return;
+        const leftMs = Math.min(heardMs + shareMs, this.#deadlineMs - shareMs) - nowMs();
         if (leftMs > 0 && !this.#isOver) {
+          this.#endpoints.leave(endpoint);
           cancel = platformClock.after(leftMs, check);
           return;
         }
