@@ -59,3 +59,13 @@ it('a watch without the permission ends at a gateway that does not name the caus
   expect(tokens).toBe(5);
   expect(await error).toMatchObject({ code: Code.unauthenticated });
 });
+
+it('a watch ends if a slow server rejects each token of its function', async () => {
+  let tokens = 0;
+  const a: Serve = () => sleep(9_000).then(() => refusal('refused'));
+  using etcd = new Servers({ a }).open({ auth: { token: () => `t${++tokens}` } });
+  const error = failure(etcd.watch()[Symbol.asyncIterator]().next());
+  await vi.advanceTimersByTimeAsync(100_000);
+  expect(tokens).toBe(5);
+  expect(await error).toMatchObject({ code: Code.unauthenticated });
+});

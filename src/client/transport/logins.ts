@@ -11,10 +11,10 @@ const LOGIN_PATH = '/v3/auth/authenticate';
 const REJECTIONS_MAX = 4;
 
 /**
- * A server rejects a wrong token within this time. One that has lasted longer was valid, although
- * its stream may have had no message to prove that, as at an election without a leader.
+ * A watch waits at most so long for the rejection of a token. One that has lasted longer was valid,
+ * although its stream may have had no message to prove that, as at an election without a leader.
  */
-const REJECTION_MS_MAX = 5_000;
+const REJECTION_MS_MAX = 10_000;
 
 /** Repeats a call that needs no token. */
 type Send = <T>(once: Try<T>, limits: Limits) => Promise<T>;
