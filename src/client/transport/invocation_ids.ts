@@ -1,3 +1,5 @@
+import { randomLeaseId } from '../lease_id.ts';
+
 /** The code that a response resumes makes its next call within so many microtasks. */
 const MICROTASKS = 100;
 
@@ -40,7 +42,10 @@ export class InvocationIds {
   }
 
   #start(): string {
-    if (this.#startsLeft-- <= 0 || this.#requestId === null) this.#requestId = crypto.randomUUID();
+    if (this.#startsLeft-- <= 0 || this.#requestId === null) {
+      // The tests of apps often mock `crypto.randomUUID` for their own ids.
+      this.#requestId = `${randomLeaseId()}`;
+    }
     return this.#requestId;
   }
 
