@@ -41,3 +41,15 @@ it('lets only a few wait, and keeps no timer for those that have left', async ()
   await Promise.all([expect(waiting).rejects.toThrow('canceled'), clock.fireNext()]);
   expect(clock.timers).toEqual([]);
 });
+
+it('lets a caller that nobody may wake find its room within a few milliseconds', async () => {
+  const clock = new FakeEnvironment();
+  const rules = { countMax: 1, refusal: 'tooManyLargeBodies', polls: true } as const;
+  const budget = new ByteBudget(10, rules, clock);
+  const startMs = clock.nowMs();
+  expect(budget.tryReserve(10)).toBe(true);
+  const waiting = budget.reserve(1, ANONYMOUS);
+  budget.release(10);
+  await Promise.all([waiting, clock.fireNext()]);
+  expect(clock.nowMs() - startMs).toBe(5);
+});

@@ -1,6 +1,10 @@
+import { silenceLimits } from '../../config/calls/silence.ts';
 import { limits } from '../../config.ts';
 import { raceTimer } from '../../lib/race.ts';
 import { Line, type LineRules, type Patience, type Waiter } from './line.ts';
+
+/** More callers than these poll less often, so that their timers do not fill the thread. */
+const POLLING_CALLERS = 32;
 
 interface Clock {
   nowMs(): number;
@@ -60,7 +64,13 @@ export class ByteBudget {
       this.#line.add({ caller, arrivedMs: this.#clock.nowMs(), bytes, admit, reject: end });
     });
     for (this.#admit(); outcome === 'waits'; this.#admit()) {
-      await raceTimer(this.#clock, limits.lineReviewMs, ended, () => {});
+      const pollMs = silenceLimits.pollMs * Math.ceil(this.#line.length / POLLING_CALLERS);
+      await raceTimer(
+        this.#clock,
+        this.#rules.polls ? pollMs : limits.lineReviewMs,
+        ended,
+        () => {},
+      );
     }
     if (outcome !== 'admitted') throw outcome;
   }
