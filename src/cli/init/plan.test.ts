@@ -332,6 +332,15 @@ describe.each([
     expect(nextSteps(directory).join()).not.toContain('vitest');
   });
 
+  it('get a package that npm will not publish', () => {
+    write({ ...worker, 'tests/test_price.py': '' });
+    apply();
+    expect(JSON.parse(read('package.json'))).toMatchObject({
+      name: expect.stringMatching(/^edgetcd-init/),
+      private: true,
+    });
+  });
+
   it('are not those of its dependencies, nor the description of an API', () => {
     write({ ...worker, 'node_modules/a/a.test.js': '', 'src/latest.js': '', 'spec/api.yaml': '' });
     expect(apply()[0]).toContain('test/edgetcd.test.ts');

@@ -215,9 +215,10 @@ function planManifest(
   { isWorker, hasTests }: { readonly isWorker: boolean; readonly hasTests: boolean },
   spec: string,
 ): Change | null {
-  const before = text ?? (hasTests ? '{}\n' : template.replace('file:../..', spec));
-  const manifest = manifestIn(before);
   const wanted = manifestIn(template);
+  const minimal = `${JSON.stringify(wanted, ['name', 'private'], 2)}\n`;
+  const before = text ?? (hasTests ? minimal : template.replace('file:../..', spec));
+  const manifest = manifestIn(before);
   const installed = { ...manifest.dependencies, ...manifest.devDependencies };
   const missing = (
     section: keyof Manifest,
