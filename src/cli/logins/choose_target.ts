@@ -4,6 +4,7 @@ import type { RunningDev } from '../dev_server.ts';
 import { hasEndpoint, isSameTarget, type Login, type Logins } from './login.ts';
 import type { Place } from './project.ts';
 import {
+  binds,
   competes,
   contains,
   isClone,
@@ -39,7 +40,7 @@ export type Choice =
   | { readonly kind: 'endpoints' }
   /** `dev` is null if none runs in the folder. */
   | { readonly kind: 'dev'; readonly folder: string; readonly dev: RunningDev | null }
-  /** The spares are for the same cluster, in case it rejects the login's token. */
+  /** The spares are for the same cluster, in case it rejects the login. */
   | { readonly kind: 'login'; readonly login: Login; readonly spares: readonly Login[] }
   | { readonly kind: 'refusal'; readonly choices: readonly Login[]; readonly dev?: RunningDev }
   | { readonly kind: 'unknown profile' };
@@ -109,7 +110,12 @@ function candidatesOf(logins: readonly Login[], { place, logins: all }: Facts): 
     return { usable: own, rivals: logins.filter((it) => own.every((mine) => isRival(it, mine))) };
   }
   const usable = logins.filter((it) => isTied(place, it));
-  if (usable.length > 0) return { usable, rivals: logins.filter((it) => isNear(place, it)) };
+  // An app with only the common login may mean a later one of the Worker that it binds.
+  const isBound = ({ project, order }: Login) =>
+    usable.every((it) => !it.project && it.order < order) &&
+    place.projects.some((it) => project && binds(it, project));
+  if (usable.length > 0)
+    return { usable, rivals: logins.filter((it) => isNear(place, it) || isBound(it)) };
   const home = place.projects.at(-1);
   if (home === undefined) return { usable: logins, rivals: [] };
   // A Worker without members may use any cluster, so etcd's default would be a guess too.

@@ -127,4 +127,4 @@ function workersIn({ repository, paths }: Site, project: Project, { projectIn }:
 }
 
 const pathOf = ({ repository, folder }: Project) => relative(repository ?? folder, folder);
-const binds = (one: Project, { worker = '' }: Project) => !!one.services?.includes(worker);
+export const binds = (one: Project, { worker = '' }: Project) => !!one.services?.includes(worker);
