@@ -1,6 +1,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { textValue } from '../node/common/flag_values.ts';
 import { isOwnerUrl } from '../shared/api/owner_route.ts';
 import { DEFAULT_CLUSTER } from '../shared/api/printed_command.ts';
@@ -24,7 +25,7 @@ export type Access = Profile & {
   readonly isNamed?: boolean;
   /** The name in `--user`. A user from a variable or a profile comes with its password. */
   readonly typedUser?: string | undefined;
-  /** The command tries these logins in order, if the cluster rejects a saved token. */
+  /** The command tries these logins in order, if the cluster rejects a saved token or password. */
   readonly spares?: readonly Spare[];
 };
 
@@ -184,9 +185,11 @@ function credentialOf({ user, password, password_command, token }: Credential): 
 
 /** A spare lends only its credential, so a read-only profile keeps its limit and its name. */
 function sparesOf({ login, spares }: Kind<'login'>): Spare[] {
-  const { token, read_only: isReadonly } = login.profile;
+  const { read_only: isReadonly } = login.profile;
+  const own = credentialOf(login.profile);
   return spares
-    .filter(({ profile }) => profile.user ?? (profile.token && profile.token !== token))
+    .filter(({ profile }) => profile.user ?? profile.token)
+    .filter(({ profile }) => !isDeepStrictEqual(credentialOf(profile), own))
     .map(({ name, profile }) => ({
       name: isReadonly ? login.name : name,
       credential: credentialOf(profile),
@@ -199,9 +202,13 @@ export function savedLogin({ line, typed }: Parsed, facts: Facts, name: string) 
   const cluster = typed.has('cluster') ? line.value('cluster', textValue) : undefined;
   const choice = chooseTarget({ profile: name, endpoints, cluster }, facts);
   if (choice.kind !== 'login') throw refusalOf(choice, name, facts);
+  // The user means the one that `login` has saved from here, whichever has the fewest rights.
+  const all = [choice.login, ...choice.spares];
+  const here = facts.place.projects[0]?.folder;
+  const login = all.find(({ project }) => project?.folder === here) ?? choice.login;
   // A project may only have selected a common profile.
-  const saved = facts.logins().saved.find(({ profile }) => profile === choice.login.profile);
-  return { login: saved ?? choice.login, spares: sparesOf(choice) };
+  const saved = facts.logins().saved.find(({ profile }) => profile === login.profile);
+  return { login: saved ?? login, spares: sparesOf({ ...choice, login, spares: all }) };
 }
 
 /** The error for a choice that is no login. @param name of the wanted profile */

@@ -6,6 +6,7 @@ import { endpointOf } from '../node/common/endpoint_flags.ts';
 import type { TlsContext } from '../node/tls/tls_context.ts';
 import { nameProblem } from '../shared/api/clusters/definition.ts';
 import { clusterUrl } from '../shared/api/clusters/url.ts';
+import { hasClass } from '../shared/api/errors/classify.ts';
 import { isOwnerUrl } from '../shared/api/owner_route.ts';
 import type { PrintedTarget } from '../shared/api/printed_command.ts';
 import { CommandError } from '../shared/lib/command.ts';
@@ -62,7 +63,7 @@ export class Target {
     return this.#access;
   }
 
-  /** This target, with a spare login if the cluster rejects the saved token. */
+  /** This target, with a spare login if the cluster rejects the saved one. */
   settled(): Promise<this> {
     this.#settled ??= spareFor(this.#access, this.#streams).then((spare) => {
       if (spare) this.#access = { ...this.#access, name: spare.name, ...spare.credential };
@@ -201,16 +202,18 @@ export class Target {
 }
 
 /**
- * The spare that replaces a rejected token, or null. Only the cluster knows whether a token has
- * expired. A valid one stays although it may lack a permission, since a spare may have more rights.
+ * The spare that replaces a rejected token or saved password, or null. A valid one stays although
+ * it may lack a permission, since a spare may have more rights.
  */
 export async function spareFor({ spares = [], ...access }: Access, user: User) {
   let chosen: Spare | null = null;
   for (const spare of spares) {
     const tried: Access = { ...access, ...chosen?.credential };
-    if (tried.user !== undefined || tried.token === undefined) break;
+    // A password command may ask its user, who must not get more rights by canceling it.
+    if ((tried.password ?? tried.token) === undefined) break;
     const error = await new Target(tried, user).checkLogin().catch((it: unknown) => it);
-    if (!(error instanceof EtcdError && isTokenInvalid(error))) break;
+    if (!(error instanceof EtcdError)) break;
+    if (!isTokenInvalid(error) && !hasClass(error.message, 'wrongPassword')) break;
     chosen = spare;
   }
   return chosen;

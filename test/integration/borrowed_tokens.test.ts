@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -10,7 +11,7 @@ import { type Scope, writeProfiles } from '../../src/cli/logins/profiles.ts';
 import { runHere, scratchDirectory } from '../support/cli/run.ts';
 import { builtModule } from '../support/testing/build.ts';
 
-/** A folder that may borrow two logins for one cluster, of which the first has a token. */
+/** A folder that may borrow two logins for one cluster. */
 
 const { createCluster } = await builtModule();
 const OPERATOR = 'the-secret-of-the-operator-0123456789abcdef';
@@ -82,6 +83,29 @@ it('a token that has expired gives way to the next login', async () => {
     expect([await run('get key'), await run('put key 1')]).toEqual([0, code]);
   }
   expect(await borrowing(url, expired, { token: root })('get key --token expired.1')).toBe(13);
+});
+
+it('a saved password gives way to the next login only if the cluster rejects it', async () => {
+  const { url } = await start();
+  for (const [code, first] of [
+    [0, { user: 'deleted', password: 'ann' }],
+    [0, { user: 'ann', password: 'changed' }],
+    [13, { user: 'ann', password: 'ann' }],
+  ] as const) {
+    const run = borrowing(url, first, { user: 'root', password: 'root' });
+    expect([await run('get key'), await run('put key 1')]).toEqual([0, code]);
+  }
+});
+
+it("logout takes back the login of its folder, and leaves a project's limited one", async () => {
+  const { url } = await start();
+  const run = borrowing(url, { user: 'ann', password: 'ann' });
+  // The folder becomes the root of the project's repository.
+  execFileSync('git', ['init', '-q', process.cwd()]);
+  expect(await run(`login ${url} --as prod --user root:root`)).toBe(0);
+  expect([await run('logout prod'), await run('get key'), await run('put key 1')]).toEqual([
+    0, 0, 13,
+  ]);
 });
 
 it('login --as selects no token that has expired', async () => {
