@@ -155,6 +155,7 @@ test.runIf(isLinux && isInstalled('script', '--version')).each([
   ['nohup bash -c "$PIPES" | cat', false],
   ['nohup node -e "$PROBE" | cat', false],
   [`JOB='nohup node -e "$PROBE"' node -e "$RUNNER"`, false],
+  [`JOB='(sleep 0.5; exec nohup node -e "$PROBE") &' node -e "$RUNNER"`, false],
   [`JOB='cd . && A=1 nohup node -e "$PROBE" 2>&1' node -e "$RUNNER"`, false],
   [`SH=bash JOB='nohup node -e "$PROBE"' node -e "$RUNNER"`, false],
   [`SH=bash JOB='JOB=$PIPES nohup node -e "$RUNNER"' node -e "$RUNNER"`, false],

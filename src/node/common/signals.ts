@@ -45,6 +45,8 @@ function showsNohup(start: string): boolean {
 
 /** The same rule for a runner, which may be in Node too. */
 function isUnderNohup(pid: string): boolean {
+  // No runner leads to a terminal: a shell has put the job into the background, and has ended.
+  if (pid === '1') return true;
   try {
     const { files, parent = '', start } = process.platform === 'linux' ? byProc(pid) : byLsof(pid);
     if (files.some((each) => /\/dev\/(pts|tty)/.test(each))) return false;
