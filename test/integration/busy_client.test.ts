@@ -92,7 +92,9 @@ describe('a busy client keeps its speed', () => {
     run(boundSite(1), async (slow) => {
       const [job, other] = [await clientOf(slow), await clientOf(slow)];
       await besideJob(slow, job, () => swap(slow, other));
-      await other.if('totals', 'Mod', '==', 1).then(other.put('totals')).commit();
+      for (const revision of [1, 2]) {
+        await other.if('totals', 'Mod', '==', revision).then(other.put('totals')).commit();
+      }
       await slow.sleep(1_500);
       const startMs = Date.now();
       await all(4, async () => {
@@ -102,12 +104,31 @@ describe('a busy client keeps its speed', () => {
       expect(Date.now() - startMs).toBe(100 * 40 + 10);
     }));
 
+  it.each<[string, (etcd: Etcd) => ReturnType<Etcd['if']>]>([
+    ['version', (etcd) => etcd.if('totals', 'Version', '==', 0)],
+    ['revision', (etcd) => etcd.if('totals', 'Mod', '==', 1)],
+    ['value', (etcd) => etcd.if('totals', 'Value', '==', 'done').and('totals', 'Version', '>', 0)],
+  ])('beside a transaction that always compares the same %s', (_, condition) =>
+    run(boundSite(1), async (slow) => {
+      const [job, other] = [await clientOf(slow), await clientOf(slow)];
+      const poll = setInterval(() => void condition(other).then(other.put('totals')).commit(), 200);
+      const callsBefore = slow.calls.length;
+      await all(4, async () => {
+        for (let i = 0; i < 25; i++) await job.update('totals', add);
+      });
+      clearInterval(poll);
+      // A gap would end with a second read.
+      const reads = JSON.stringify(slow.calls.slice(callsBefore)).match(/\/kv\/range/g);
+      expect(reads).toHaveLength(100);
+    }),
+  );
+
   it('near the limit of its key, beside a transaction that never wins', () =>
     run(boundSite(1), async (slow) => {
       const [job, other] = [await clientOf(slow, 70), await clientOf(slow)];
-      const { revision } = await job.put('totals', 0);
+      let { revision } = await job.put('totals', 0);
       await job.put('totals', 0);
-      const stale = () => other.if('totals', 'Mod', '==', revision).then(other.put('totals'));
+      const stale = () => other.if('totals', 'Mod', '==', revision++).then(other.put('totals'));
       const loser = setInterval(() => void stale().commit(), 1_000);
       const timesMs = await arrivals(slow, job, 120);
       clearInterval(loser);

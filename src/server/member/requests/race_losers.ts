@@ -1,7 +1,8 @@
-import type { TxnRequest, TxnResponse } from '../../../shared/api/gen/rpc_pb.ts';
+import type { Compare, TxnRequest, TxnResponse } from '../../../shared/api/gen/rpc_pb.ts';
 import { Compare_CompareTarget } from '../../../shared/api/gen/rpc_pb.ts';
 import { raceLimits } from '../../../shared/config/calls/races.ts';
 import { mapKey } from '../../../shared/lib/bytes.ts';
+import { crc32c } from '../../../shared/lib/crc32c.ts';
 import { Cache } from '../../../shared/lib/lru_cache.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MemberEnvironment } from '../environment.ts';
@@ -13,6 +14,8 @@ interface Race {
   losses: number;
   firstLostMs: number;
   lostMs: number;
+  /** A checksum of what the last loser has compared the key with. */
+  expected?: number;
   /** The key's revision at this member's last win or loss. */
   revision: number;
   loggedMs: number;
@@ -42,29 +45,20 @@ export class RaceLosers {
 
   /** Counts a transaction of such a caller. After a win, any other one loses and counts again. */
   ended(txn: TxnRequest, { succeeded }: TxnResponse): void {
-    if (succeeded && this.#races.size === 0) return;
-    const nowMs = this.#environment.nowMs();
-    for (const key of keysOf(txn)) {
-      const race = succeeded ? this.#races.get(key) : this.#raceOf(key);
-      if (!race) continue;
-      race.losses = succeeded ? 0 : lossesOf(race, nowMs) + 1;
-      race.lostMs = nowMs;
-      if (race.losses === 1) race.firstLostMs = nowMs;
-    }
+    if (!succeeded) return this.#lost(txn);
+    for (const race of this.#knownRaces(txn)) race.losses = 0;
   }
 
   /** A caller of this member has won, so the other members need not know of the losers. */
   won(txn: TxnRequest, revision: number): void {
-    for (const key of this.#races.size > 0 ? keysOf(txn) : []) {
-      const race = this.#races.get(key);
-      if (race) race.revision = revision;
-    }
+    for (const race of this.#knownRaces(txn)) race.revision = revision;
   }
 
   /** The pause that a winner should leave. It grows with each loss. Null: none has helped. */
   gapMs(key: string): number | null {
     const race = this.#races.get(key);
-    if (!race || lossesOf(race, this.#environment.nowMs()) === 0) return 0;
+    // Only a second loss shows that the caller retries.
+    if (!race || lossesOf(race, this.#environment.nowMs()) < 2) return 0;
     if (race.lostMs > race.firstLostMs + raceLimits.loserHelpedMs) return null;
     return Math.min(raceLimits.loserGapMsMax, raceLimits.loserGapMs * race.losses);
   }
@@ -85,6 +79,24 @@ export class RaceLosers {
     return true;
   }
 
+  #lost(txn: TxnRequest): void {
+    const nowMs = this.#environment.nowMs();
+    for (const [key, expected] of expectedOf(txn)) {
+      const race = this.#raceOf(key);
+      // A gap helps only a caller that reads again, and not one such as "create if absent".
+      if (race.expected === expected) continue;
+      race.expected = expected;
+      race.losses = lossesOf(race, nowMs) + 1;
+      race.lostMs = nowMs;
+      if (race.losses === 1) race.firstLostMs = nowMs;
+    }
+  }
+
+  #knownRaces(txn: TxnRequest): Race[] {
+    if (this.#races.size === 0) return [];
+    return racingOf(txn).flatMap(({ key }) => this.#races.get(mapKey(key)) ?? []);
+  }
+
   #raceOf(key: string): Race {
     const race = this.#races.get(key) ?? { ...NO_RACE };
     this.#races.set(key, race, key.length);
@@ -96,11 +108,21 @@ function lossesOf({ losses, lostMs }: Race, nowMs: number): number {
   return nowMs < lostMs + raceLimits.loserWaitsMs ? losses : 0;
 }
 
-/** The keys whose every change may defeat the transaction. */
-function keysOf({ compare }: TxnRequest): string[] {
+/** The comparisons that every change of their key may defeat. */
+function racingOf({ compare }: TxnRequest): Compare[] {
   const { CREATE, LEASE } = Compare_CompareTarget;
   return compare
     .slice(0, raceLimits.keysMax)
-    .filter(({ target, rangeEnd }) => target !== CREATE && target !== LEASE && !rangeEnd.length)
-    .map(({ key }) => mapKey(key));
+    .filter(({ target, rangeEnd }) => target !== CREATE && target !== LEASE && !rangeEnd.length);
+}
+
+/** For each of those keys, a checksum of what the transaction expects there. */
+function expectedOf(txn: TxnRequest): Map<string, number> {
+  const sums = new Map<string, number>();
+  for (const { key, targetUnion } of racingOf(txn)) {
+    const [name, { value = 0n }] = [mapKey(key), targetUnion];
+    const sum = typeof value === 'bigint' ? Number(value) : crc32c(value);
+    sums.set(name, (sums.get(name) ?? 0) + sum);
+  }
+  return sums;
 }
