@@ -9,7 +9,7 @@ import type { Line } from './turn.ts';
 /** A write needs this multiple of the longest one before it, but no time for another stall. */
 const RESERVE = 1.5;
 const RESERVE_MS_MAX = 1_000;
-/** A write that takes this share of a short timeout may have met a stall too. */
+/** The first write that takes this share of a short timeout may have met a stall too. */
 const STALL_SHARE = 1 / 4;
 /** Where a member sets the pace, a pause takes at most this share of the caller's time. */
 const PAUSE_SHARE = 1 / 8;
@@ -38,12 +38,14 @@ export class Attempts {
   #reserveMs = 0;
   /** The last write may have met a stall. The read after it shows whether the cluster is slow. */
   #wasSlow = false;
+  #stallMs: number;
 
   constructor(calls: Calls, limits: Limits, line?: Readonly<Line>) {
     this.#line = line;
     this.#calls = calls;
     this.#limits = limits;
     this.#timeoutMs = Math.ceil(limits.deadlineMs - nowMs());
+    this.#stallMs = Math.min(RESERVE_MS_MAX, STALL_SHARE * this.#timeoutMs);
   }
 
   /**
@@ -72,8 +74,9 @@ export class Attempts {
           'try later, count with increment(), or spread the data over more keys',
       );
     }
-    this.#wasSlow = nowMs() - sentMs > Math.min(RESERVE_MS_MAX, STALL_SHARE * this.#timeoutMs);
-    if (!this.#wasSlow) this.#reserve(nowMs() - sentMs);
+    this.#wasSlow = nowMs() - sentMs > this.#stallMs;
+    if (this.#wasSlow) this.#stallMs = RESERVE_MS_MAX;
+    else this.#reserve(nowMs() - sentMs);
     return response;
   }
 

@@ -177,6 +177,19 @@ it.each([
   expect(server).toMatchObject({ value: '2', conflicts: 1 });
 });
 
+it('an update takes its second slow write for no stall, and begins no third too late', async () => {
+  const server = new Server();
+  server.delaysMs = [5, 380, 5, 380, 5, 380];
+  const defeated = (kv: KeyValue | null) => {
+    server.kv = { value: btoa('1'), mod_revision: ++server.revision };
+    return add(kv);
+  };
+  const [error] = await timed(
+    server.etcd.update('n', defeated, { timeoutMs: 1_000 }).catch(Object),
+  );
+  expect([error.outcome, server.conflicts]).toEqual(['none', 2]);
+});
+
 it('updates that turn out to change nothing run side by side', async () => {
   const server = new Server();
   const refresh = (kv: KeyValue | null) => sleep(200).then(() => (kv ? undefined : 'fresh'));
