@@ -26,6 +26,8 @@ export class Endpoint {
   readonly channel: Channel;
   /** The attempts that stay open here although their calls have moved on. */
   slowAttempts = 0;
+  /** The client leaves it for that only once. If it comes back, the others were no better. */
+  hadSlowResponse = false;
   /** Until then the client assumes that the server still knows no idempotency keys. */
   keylessUntilMs = 0;
   responsiveness = new Responsiveness(nowMs, wallClock.setTimer);

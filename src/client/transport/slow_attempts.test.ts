@@ -74,6 +74,13 @@ describe('a slow response', () => {
     expect(await timed(etcd.get('k'))).toEqual(['no error', 0]);
   });
 
+  it('sends the next call to a dead endpoint only once', async () => {
+    const etcd = new Servers({ a: trickling(4, 'ends'), b: reading(stopped) }).open();
+    for (const seconds of [4, 7, 4, 4]) {
+      expect(await timed(etcd.get('k'))).toEqual(['no error', seconds]);
+    }
+  });
+
   it('answers a login', async () => {
     const serve: Serve = (path) => (path.endsWith('authenticate') ? { token: 't' } : { header });
     const etcd = three(slow(3_500, serve)).open({ auth: { username: 'u', password: 'p' } });

@@ -37,7 +37,7 @@ export class SlowAttempts<T> {
   /**
    * Times out at the end of the share. That begins anew with each part of a response, because a
    * second response would slow the client's own link. But the slow link may be the endpoint's, so
-   * the call's last share belongs to the next endpoint, and so do later calls.
+   * the call's last share belongs to the next endpoint, and later calls try that one.
    */
   readonly attempt: Try<T> = (endpoint, context) =>
     new Promise((resolve, reject) => {
@@ -56,7 +56,8 @@ export class SlowAttempts<T> {
         if (context.deadlineMs >= this.#deadlineMs - 1) return;
         const leftMs = Math.min(heardMs + shareMs, this.#deadlineMs - shareMs) - nowMs();
         if (leftMs > 0 && !this.#isOver) {
-          this.#endpoints.leave(endpoint);
+          if (!endpoint.hadSlowResponse) this.#endpoints.leave(endpoint);
+          endpoint.hadSlowResponse = true;
           cancel = platformClock.after(leftMs, check);
           return;
         }
