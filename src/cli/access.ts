@@ -187,7 +187,11 @@ function credentialOf({ user, password, password_command, token }: Credential): 
 function sparesOf({ login, spares }: Kind<'login'>): Spare[] {
   const { read_only: isReadonly } = login.profile;
   const own = credentialOf(login.profile);
+  // The commands of a user who has lost the access must not return to a login that it replaced.
+  const isReplaced = ({ order }: Login, i: number) =>
+    [login, ...spares.slice(0, i)].some((it) => it.profile.user && it.order > order);
   return spares
+    .filter((it, i) => !isReplaced(it, i))
     .filter(({ profile }) => profile.user ?? profile.token)
     .filter(({ profile }) => !isDeepStrictEqual(credentialOf(profile), own))
     .map(({ name, profile }) => ({
@@ -202,13 +206,11 @@ export function savedLogin({ line, typed }: Parsed, facts: Facts, name: string) 
   const cluster = typed.has('cluster') ? line.value('cluster', textValue) : undefined;
   const choice = chooseTarget({ profile: name, endpoints, cluster }, facts);
   if (choice.kind !== 'login') throw refusalOf(choice, name, facts);
-  // The user means the one that `login` has saved from here, whichever has the fewest rights.
-  const all = [choice.login, ...choice.spares];
-  const here = facts.place.projects[0]?.folder;
-  const login = all.find(({ project }) => project?.folder === here) ?? choice.login;
   // A project may only have selected a common profile.
-  const saved = facts.logins().saved.find(({ profile }) => profile === login.profile);
-  return { login: saved ?? login, spares: sparesOf({ ...choice, login, spares: all }) };
+  const savedOf = (it: Login) =>
+    facts.logins().saved.find(({ profile }) => profile === it.profile) ?? it;
+  const latest = choice.spares.reduce((a, b) => (b.order > a.order ? b : a), choice.login);
+  return { login: savedOf(choice.login), latest: savedOf(latest), spares: sparesOf(choice) };
 }
 
 /** The error for a choice that is no login. @param name of the wanted profile */

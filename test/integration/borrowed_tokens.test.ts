@@ -97,7 +97,13 @@ it('a saved password gives way to the next login only if the cluster rejects it'
   }
 });
 
-it("logout takes back the login of its folder, and leaves a project's limited one", async () => {
+it("a deleted user's commands do not go on with root's earlier login", async () => {
+  const { url } = await start();
+  const run = borrowing(url, { user: 'root', password: 'root' }, { user: 'gone', password: 'p' });
+  expect(await run('put key 1')).toBe(13);
+});
+
+it("logout takes back the last login, and leaves a project's limited one", async () => {
   const { url } = await start();
   const run = borrowing(url, { user: 'ann', password: 'ann' });
   // The folder becomes the root of the project's repository.

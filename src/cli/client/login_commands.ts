@@ -66,7 +66,8 @@ async function logout(task: Task): Promise<void> {
   if (name === undefined || more.length > 0) throw badArguments('logout needs one profile');
   const scopes = readProfiles(environment);
   const facts = factsOf(environment, '.', scopes);
-  const { login } = savedLogin(task, facts, name);
+  // Deleting the one with the fewest rights would give later commands more.
+  const { latest: login } = savedLogin(task, facts, name);
   writeProfiles(environment, withoutLogin(scopes, login));
   err.line(`the profile ${name} is deleted${login.project ? ` in ${login.project.folder}` : ''}`);
   const others = facts.logins().saved.filter((each) => each !== login);
