@@ -111,12 +111,15 @@ describe('a busy client keeps its speed', () => {
   ])('beside a transaction that always compares the same %s', (_, condition) =>
     run(boundSite(1), async (slow) => {
       const [job, other] = [await clientOf(slow), await clientOf(slow)];
-      const poll = setInterval(() => void condition(other).then(other.put('totals')).commit(), 200);
+      const polls: Promise<unknown>[] = [];
+      const send = () => polls.push(condition(other).then(other.put('totals')).commit());
+      const poll = setInterval(send, 200);
       const callsBefore = slow.calls.length;
       await all(4, async () => {
         for (let i = 0; i < 25; i++) await job.update('totals', add);
       });
       clearInterval(poll);
+      await Promise.all(polls);
       // A gap would end with a second read.
       const reads = JSON.stringify(slow.calls.slice(callsBefore)).match(/\/kv\/range/g);
       expect(reads).toHaveLength(100);

@@ -21,6 +21,9 @@ interface Race {
   loggedMs: number;
 }
 
+/** Only a second loss shows that the caller retries. */
+const RETRY_LOSSES = 2;
+
 const NO_RACE: Race = { losses: 0, firstLostMs: 0, lostMs: 0, revision: 0, loggedMs: -Infinity };
 
 /**
@@ -40,12 +43,13 @@ export class RaceLosers {
 
   applied({ origin, command: { request }, response }: ApplyResult): void {
     if (request.case !== 'txn' || !response || this.#node.hasProposed(origin)) return;
-    this.ended(request.value, response as TxnResponse);
+    // The other member has probably answered the caller's first loss by a read.
+    this.ended(request.value, response as TxnResponse, RETRY_LOSSES);
   }
 
   /** Counts a transaction of such a caller. After a win, any other one loses and counts again. */
-  ended(txn: TxnRequest, { succeeded }: TxnResponse): void {
-    if (!succeeded) return this.#lost(txn);
+  ended(txn: TxnRequest, { succeeded }: TxnResponse, lossesMin = 1): void {
+    if (!succeeded) return this.#lost(txn, lossesMin);
     for (const race of this.#knownRaces(txn)) race.losses = 0;
   }
 
@@ -57,8 +61,7 @@ export class RaceLosers {
   /** The pause that a winner should leave. It grows with each loss. Null: none has helped. */
   gapMs(key: string): number | null {
     const race = this.#races.get(key);
-    // Only a second loss shows that the caller retries.
-    if (!race || lossesOf(race, this.#environment.nowMs()) < 2) return 0;
+    if (!race || lossesOf(race, this.#environment.nowMs()) < RETRY_LOSSES) return 0;
     if (race.lostMs > race.firstLostMs + raceLimits.loserHelpedMs) return null;
     return Math.min(raceLimits.loserGapMsMax, raceLimits.loserGapMs * race.losses);
   }
@@ -79,16 +82,17 @@ export class RaceLosers {
     return true;
   }
 
-  #lost(txn: TxnRequest): void {
+  #lost(txn: TxnRequest, lossesMin: number): void {
     const nowMs = this.#environment.nowMs();
     for (const [key, expected] of expectedOf(txn)) {
       const race = this.#raceOf(key);
       // A gap helps only a caller that reads again, and not one such as "create if absent".
       if (race.expected === expected) continue;
       race.expected = expected;
-      race.losses = lossesOf(race, nowMs) + 1;
+      const before = lossesOf(race, nowMs);
+      race.losses = Math.max(lossesMin, before + 1);
       race.lostMs = nowMs;
-      if (race.losses === 1) race.firstLostMs = nowMs;
+      if (before === 0) race.firstLostMs = nowMs;
     }
   }
 
