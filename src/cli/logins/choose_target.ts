@@ -4,7 +4,6 @@ import type { RunningDev } from '../dev_server.ts';
 import { hasEndpoint, isSameTarget, type Login, type Logins } from './login.ts';
 import type { Place } from './project.ts';
 import {
-  binds,
   competes,
   contains,
   isClone,
@@ -12,6 +11,7 @@ import {
   isOwn,
   isTied,
   mayBeAppOf,
+  mayBeBound,
   mayBeOf,
   nameOf,
 } from './ties.ts';
@@ -110,12 +110,9 @@ function candidatesOf(logins: readonly Login[], { place, logins: all }: Facts): 
     return { usable: own, rivals: logins.filter((it) => own.every((mine) => isRival(it, mine))) };
   }
   const usable = logins.filter((it) => isTied(place, it));
-  // An app with only the common login may mean a later one of the Worker that it binds.
-  const isBound = ({ project, order }: Login) =>
-    usable.every((it) => !it.project && it.order < order) &&
-    place.projects.some((it) => project && binds(it, project));
-  if (usable.length > 0)
-    return { usable, rivals: logins.filter((it) => isNear(place, it) || isBound(it)) };
+  const areCommon = usable.every(({ project }) => !project);
+  const isRival = (it: Login) => isNear(place, it) || (areCommon && mayBeBound(place, it));
+  if (usable.length > 0) return { usable, rivals: logins.filter(isRival) };
   const home = place.projects.at(-1);
   if (home === undefined) return { usable: logins, rivals: [] };
   // A Worker without members may use any cluster, so etcd's default would be a guess too.

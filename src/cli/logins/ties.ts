@@ -91,6 +91,13 @@ export function isNear(place: Place, login: Login): boolean {
   return project?.repository === null && !place.isHome && contains(place.folder, project.folder);
 }
 
+/** Whether this Worker binds one with the name of the login's, which its own repository lacks. */
+export function mayBeBound(place: Place, { project }: Login): boolean {
+  const app = project && place.projects.find((it) => binds(it, project));
+  if (!app || (app.account && project.account && app.account !== project.account)) return false;
+  return !workersIn(place, project, place).some(({ worker }) => worker === project.worker);
+}
+
 /** Whether a script may have logged in elsewhere in the repository, and then have come here. */
 export function competes(login: Login, own: Login, here: Project, place: Place): boolean {
   const { project, repository, typedIn } = login;
@@ -127,4 +134,4 @@ function workersIn({ repository, paths }: Site, project: Project, { projectIn }:
 }
 
 const pathOf = ({ repository, folder }: Project) => relative(repository ?? folder, folder);
-export const binds = (one: Project, { worker = '' }: Project) => !!one.services?.includes(worker);
+const binds = (one: Project, { worker = '' }: Project) => !!one.services?.includes(worker);
