@@ -86,6 +86,7 @@ export class SessionAttempts {
   }
 
   more(request: Uint8Array): void {
+    this.#others?.hedges.count();
     if (this.#others) this.#unanswered.push(request);
     for (const attempt of this.#attempts) {
       attempt.session.more(attempt.id, request);
@@ -176,6 +177,9 @@ export class SessionAttempts {
     const counts = this.#repetition === null || endsCall(this.#repetition, failure);
     if (!counts && !this.#ends(attempt, isServed)) {
       this.#mayBeDone ||= !isServed;
+      // A member refuses etcd's keepalives during the election that a stalled leader causes. Their
+      // stream has no deadline, so its client would never open another.
+      if (!isFirst && this.#head.method.kind !== 'unary') this.#watchEarlier();
       return;
     }
     attempt.ended?.(isServed);
@@ -191,9 +195,13 @@ export class SessionAttempts {
     this.#to.answered(unclear ? { ...answer, failure: unclear } : answer);
   }
 
-  /** If the member of an earlier attempt is still silent, a further one may serve. */
   #lost(attempt: Attempt, mayBeDone: boolean, why: string): void {
-    if (this.#ends(attempt, false)) return this.#to.lost(mayBeDone, why);
+    if (this.#ends(attempt, false)) this.#to.lost(mayBeDone, why);
+    else this.#watchEarlier();
+  }
+
+  /** If the member of an earlier attempt is still silent, a further one may serve. */
+  #watchEarlier(): void {
     const earlier = this.#attempts.at(-1) as Attempt;
     if (earlier.id === 0) return;
     earlier.ended?.(false);
