@@ -40,7 +40,7 @@ export interface CallContext {
   /** How long a new session may take until the server's welcome, if not the usual time. */
   readonly connectMs?: number | undefined;
   /** Of a call over HTTP: another part of a successful response has arrived. */
-  readonly onProgress?: () => void;
+  readonly onProgress?: (bytes: number) => void;
   /** Of a stream in a session: gets the function that sends a ping. */
   readonly onSocket?: ((ping: () => void) => void) | undefined;
 }

@@ -26,8 +26,6 @@ export class Endpoint {
   readonly channel: Channel;
   /** The attempts that stay open here although their calls have moved on. */
   slowAttempts = 0;
-  /** The client leaves it for that only once. If it comes back, the others were no better. */
-  hadSlowResponse = false;
   /** Until then the client assumes that the server still knows no idempotency keys. */
   keylessUntilMs = 0;
   responsiveness = new Responsiveness(nowMs, wallClock.setTimer);
@@ -58,6 +56,12 @@ export class Endpoint {
     } finally {
       this.#open--;
     }
+  }
+
+  /** A part of a response has arrived. */
+  heard(): void {
+    this.#silentSinceMs = nowMs();
+    this.responsiveness.heard();
   }
 
   /** Registers a long-running call. @returns the function for its end */
@@ -172,9 +176,11 @@ export class Endpoints {
   /**
    * An endpoint that the client has left has responded after all, and before the next one. It may
    * owe that to its head start, so the client does not return to it twice in a row.
+   * @param shares how many it took. After one for each endpoint, the others have had their time.
    */
-  returnTo(endpoint: Endpoint): void {
-    if (this.#returnedTo !== endpoint) this.#preferred = this.#all.indexOf(endpoint);
+  returnTo(endpoint: Endpoint, shares: number): void {
+    if (shares >= this.count || this.#returnedTo !== endpoint)
+      this.#preferred = this.#all.indexOf(endpoint);
     this.#returnedTo = endpoint;
   }
 

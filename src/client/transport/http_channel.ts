@@ -240,7 +240,7 @@ function refusalOf(text: string): Refusal {
 async function textOf(
   response: Response,
   mayWait: boolean,
-  onProgress?: () => void,
+  onProgress?: (bytes: number) => void,
 ): Promise<string> {
   if (onProgress && response.ok && response.body?.getReader)
     return readText(response.body, onProgress);

@@ -62,14 +62,14 @@ export async function orSilence<T>(next: Promise<T>): Promise<T> {
 /** The whole body. It reports each part, by which the caller tells a slow link from a dead one. */
 export async function readText(
   body: ReadableStream<Uint8Array>,
-  onPart: () => void,
+  onPart: (bytes: number) => void,
 ): Promise<string> {
   const reader = body.getReader();
   const decoder = new TextDecoder();
   for (let text = ''; ; ) {
     const { done, value } = await reader.read();
     if (done) return text + decoder.decode();
-    onPart();
+    onPart(value.length);
     text += decoder.decode(value, { stream: true });
   }
 }

@@ -9,7 +9,7 @@ import {
   well,
 } from '../../../test/support/client/fake_servers.ts';
 import { Code, type Etcd } from '../index.ts';
-import { sleep } from '../limits.ts';
+import { HangUp, sleep } from '../limits.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -40,6 +40,22 @@ const trickling = (parts: number, then: 'ends' | 'dies'): Serve =>
     };
     return new Response(new ReadableStream({ pull }));
   });
+
+/** A link that carries a response in so many seconds. Responses that share it take longer. */
+function link(seconds: number): Serve {
+  let freeMs = 0;
+  return reading((_path, _body, init) => {
+    let left = 100;
+    const pull = async (body: ReadableStreamDefaultController) => {
+      freeMs = Math.max(freeMs, performance.now()) + 10 * seconds;
+      await sleep(freeMs - performance.now(), init.signal);
+      if (--left > 0) return body.enqueue(new Uint8Array(1_000).fill(32));
+      body.enqueue(new TextEncoder().encode(JSON.stringify({ header })));
+      body.close();
+    };
+    return new Response(new ReadableStream({ pull }));
+  });
+}
 
 /** The result of a call, and its time in whole seconds. */
 async function timed(call: PromiseLike<unknown>): Promise<[unknown, number]> {
@@ -74,11 +90,9 @@ describe('a slow response', () => {
     expect(await timed(etcd.get('k'))).toEqual(['no error', 0]);
   });
 
-  it('sends the next call to a dead endpoint only once', async () => {
-    const etcd = new Servers({ a: trickling(4, 'ends'), b: reading(stopped) }).open();
-    for (const seconds of [4, 7, 4, 4]) {
-      expect(await timed(etcd.get('k'))).toEqual(['no error', seconds]);
-    }
+  it('sends no later call to a dead endpoint', async () => {
+    const etcd = new Servers({ a: link(8), b: reading(stopped) }).open();
+    for (let i = 0; i < 4; i++) expect(await timed(etcd.get('k'))).toEqual(['no error', 8]);
   });
 
   it('answers a login', async () => {
@@ -109,11 +123,23 @@ describe('a slow response', () => {
     expect(await timed(servers.open().get('k'))).toMatchObject([denied, 3]);
   });
 
-  it('has the link for itself while its parts arrive, and another attempt still fits', async () => {
-    const servers = three(trickling(9, 'ends'));
-    expect(await timed(servers.open({ timeoutMs: 12_500 }).get('k'))).toEqual(['no error', 9]);
-    expect(servers.asked.filter((it) => it.endsWith('range'))).toHaveLength(1);
-    expect(await timed(servers.open().get('k'))).toEqual(['no error', 9]);
+  it.each([
+    [9, 10_000],
+    [20, 30_000],
+    [20, 0],
+  ])("of %i s shares the client's own link only for a moment", async (seconds, timeoutMs) => {
+    const servers = three(link(seconds));
+    const [result, took] = await timed(servers.open({ timeoutMs }).get('k'));
+    expect([result, took <= 1.1 * seconds]).toEqual(['no error', true]);
+    expect(servers.asked.filter((it) => it.endsWith('range'))).toHaveLength(3);
+  });
+
+  it('ends with the timeout or the signal of its call', async () => {
+    const late = [{ code: Code.deadlineExceeded }, 10];
+    expect(await timed(three(link(20)).open().get('k'))).toMatchObject(late);
+    const { signal } = new HangUp(performance.now() + 8_000);
+    const [, seconds] = await timed(three(link(20)).open().get('k').options({ signal }));
+    expect(seconds).toBe(8);
   });
 });
 
@@ -127,17 +153,33 @@ describe('a read leaves an endpoint', () => {
   });
 
   it.each([
-    ['whose response would outlast the timeout', trickling(20, 'ends'), [7, 0, 0]],
-    ['that has sent the last response slowly', trickling(6, 'ends'), [6, 0, 0]],
+    ['whose response would outlast the timeout', trickling(20, 'ends'), [3, 0, 0]],
+    ['whose response arrives slowly', trickling(6, 'ends'), [3, 0, 0]],
     ['that has won twice by its head start', reading(slow(3_200)), [3, 3, 0]],
   ])('%s', async (_, a, times) => {
     const etcd = new Servers({ a, b: reading(slow(300)) }).open();
     for (const seconds of times) expect(await timed(etcd.get('k'))).toEqual(['no error', seconds]);
   });
 
+  it.each([
+    [10_000, 5],
+    [0, 3],
+  ])('for one with a faster link, at a timeout of %i', async (timeoutMs, seconds) => {
+    const etcd = new Servers({ a: link(12), b: link(12), c: link(1.5) }).open({ timeoutMs });
+    expect(await timed(etcd.get('k'))).toEqual(['no error', seconds]);
+    expect(await timed(etcd.get('k'))).toEqual(['no error', 1]);
+  });
+
   it('that dies in the middle of the response', async () => {
     const etcd = new Servers({ a: trickling(3, 'dies'), b: well }).open();
-    expect(await timed(etcd.get('k'))).toEqual(['no error', 5]);
+    expect(await timed(etcd.get('k'))).toEqual(['no error', 3]);
+  });
+
+  it('that dies after the other one was no faster', async () => {
+    const servers = new Servers({ a: trickling(8, 'dies'), b: trickling(9, 'ends') });
+    const etcd = servers.open({ timeoutMs: 50_000 });
+    setTimeout(() => servers.become('a', stopped), 8_000);
+    expect((await timed(etcd.get('k')))[0]).toBe('no error');
   });
 
   it.each([

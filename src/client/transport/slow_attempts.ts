@@ -3,6 +3,7 @@ import { deadlineExceeded, isResumableOrLate, isUnsupported } from '../error.ts'
 import { HangUp, nowMs } from '../limits.ts';
 import type { Try } from '../write_once.ts';
 import type { Endpoint, Endpoints } from './endpoints.ts';
+import { Transfers } from './transfers.ts';
 
 /**
  * How many attempts may stay open at an endpoint that shows no sign of life. A request of a Worker
@@ -23,6 +24,7 @@ export class SlowAttempts<T> {
   readonly #deadlineMs: number;
   readonly #kept = new Map<Endpoint, HangUp>();
   readonly #endpoints: Endpoints;
+  readonly #transfers = new Transfers<T>();
   /** Those at which the call has given up an attempt to free a connection. */
   #left: Set<Endpoint> | undefined;
   #isOver = false;
@@ -35,44 +37,51 @@ export class SlowAttempts<T> {
   }
 
   /**
-   * Times out at the end of the share. That begins anew with each part of a response, because a
-   * second response would slow the client's own link. But the slow link may be the endpoint's, so
-   * the call's last share belongs to the next endpoint, and later calls try that one.
+   * Times out at the end of the share, even while its response arrives, because the next endpoint
+   * may have a faster link. Once none had, the share begins anew with each part of a response.
    */
   readonly attempt: Try<T> = (endpoint, context) =>
     new Promise((resolve, reject) => {
       const hangUp = new HangUp(Infinity, context.signal);
-      const shareMs = context.deadlineMs - nowMs();
+      const startMs = nowMs();
+      const shareMs = context.deadlineMs - startMs;
       const { replies } = endpoint.responsiveness;
-      let heardMs = nowMs();
-      const onProgress = (): void => {
-        heardMs = nowMs();
-        endpoint.responsiveness.heard();
+      const transfers = this.#transfers;
+      const isLast = () =>
+        transfers.rivals + 1 >= this.#endpoints.count || this.#kept.has(endpoint);
+      const count = transfers.begin(shareMs);
+      let ahead: Promise<T> | undefined;
+      const onProgress = (bytes: number): void => {
+        endpoint.heard();
+        ahead ??= count(sent, bytes);
+        if (ahead) hangUp.abort(deadlineExceeded());
       };
       const own = { ...context, deadlineMs: this.#deadlineMs, signal: hangUp.signal, onProgress };
-      const sent = this.#send(endpoint, own);
+      const sent: Promise<T> = this.#send(endpoint, own).catch((error) =>
+        ahead && isLast() ? ahead : Promise.reject(error),
+      );
       const check = (): void => {
         // The channel reports the end of the whole call, and knows whether it has sent the request.
         if (context.deadlineMs >= this.#deadlineMs - 1) return;
-        const leftMs = Math.min(heardMs + shareMs, this.#deadlineMs - shareMs) - nowMs();
-        if (leftMs > 0 && !this.#isOver) {
-          if (!endpoint.hadSlowResponse) this.#endpoints.leave(endpoint);
-          endpoint.hadSlowResponse = true;
+        const leftMs = transfers.heardMs + shareMs - nowMs();
+        if (leftMs > 0 && isLast() && !this.#isOver) {
           cancel = platformClock.after(leftMs, check);
           return;
         }
         reject(deadlineExceeded());
-        if (this.#mayKeep(endpoint, replies)) this.#keep(endpoint, hangUp, sent);
+        if (!ahead && this.#mayKeep(endpoint, replies)) this.#keep(endpoint, hangUp, sent);
         else hangUp.abort();
       };
       let cancel = platformClock.after(shareMs, check);
       const ended = (): void => {
         cancel();
         hangUp.done();
+        transfers.ended(sent);
       };
       sent.then(ended, ended);
       sent.then((response) => {
-        if (this.#kept.has(endpoint) && !this.#answer) this.#endpoints.returnTo(endpoint);
+        if (this.#kept.has(endpoint) && !this.#answer)
+          this.#endpoints.returnTo(endpoint, (nowMs() - startMs) / shareMs);
         resolve(response);
         this.#settle(sent);
       }, reject);
