@@ -126,6 +126,27 @@ describe('a busy client keeps its speed', () => {
     }),
   );
 
+  it.each(['Mod', 'Version', 'Value'] as const)('beside writes that compare an old %s', (target) =>
+    run(boundSite(1), async (slow) => {
+      const [job, other] = [await clientOf(slow), await clientOf(slow)];
+      const writes: Promise<unknown>[] = [];
+      const writeLater = async (kv: KeyValue) => {
+        await slow.sleep(500);
+        const old = { Mod: kv.modRevision, Version: kv.version, Value: kv.string() }[target];
+        await other.if('totals', target, '==', old).then(other.put('form')).commit();
+      };
+      const callsBefore = slow.calls.length;
+      await all(4, async () => {
+        for (let i = 0; i < 25; i++) {
+          const kv = await job.update('totals', add);
+          if (kv && kv.version % 8 === 0) writes.push(writeLater(kv));
+        }
+      });
+      await Promise.all(writes);
+      expect(JSON.stringify(slow.calls.slice(callsBefore)).match(/\/kv\/range/g)).toHaveLength(100);
+    }),
+  );
+
   it('near the limit of its key, beside a transaction that never wins', () =>
     run(boundSite(1), async (slow) => {
       const [job, other] = [await clientOf(slow, 70), await clientOf(slow)];

@@ -1,12 +1,20 @@
 import type { Compare, TxnRequest, TxnResponse } from '../../../shared/api/gen/rpc_pb.ts';
 import { Compare_CompareTarget } from '../../../shared/api/gen/rpc_pb.ts';
 import { raceLimits } from '../../../shared/config/calls/races.ts';
-import { mapKey } from '../../../shared/lib/bytes.ts';
+import { equalBytes, mapKey } from '../../../shared/lib/bytes.ts';
 import { crc32c } from '../../../shared/lib/crc32c.ts';
 import { Cache } from '../../../shared/lib/lru_cache.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
+
+/** A key as a winner has left it. */
+interface Win {
+  readonly atMs: number;
+  readonly modRevision: number;
+  readonly version: number;
+  readonly checksum: number | undefined;
+}
 
 /** The recent races for one key. */
 interface Race {
@@ -14,8 +22,8 @@ interface Race {
   losses: number;
   firstLostMs: number;
   lostMs: number;
-  /** A checksum of what the last loser has compared the key with. */
-  expected?: number;
+  /** The recent ones at this member, the newest first. */
+  wins: readonly Win[];
   /** The key's revision at this member's last win or loss. */
   revision: number;
   loggedMs: number;
@@ -24,7 +32,14 @@ interface Race {
 /** Only a second loss shows that the caller retries. */
 const RETRY_LOSSES = 2;
 
-const NO_RACE: Race = { losses: 0, firstLostMs: 0, lostMs: 0, revision: 0, loggedMs: -Infinity };
+const NO_RACE: Race = {
+  losses: 0,
+  firstLostMs: 0,
+  lostMs: 0,
+  wins: [],
+  revision: 0,
+  loggedMs: -Infinity,
+};
 
 /**
  * Knows the keys for which a caller waits that this member cannot give a turn: a hand-written
@@ -50,12 +65,22 @@ export class RaceLosers {
   /** Counts a transaction of such a caller. After a win, any other one loses and counts again. */
   ended(txn: TxnRequest, { succeeded }: TxnResponse, lossesMin = 1): void {
     if (!succeeded) return this.#lost(txn, lossesMin);
-    for (const race of this.#knownRaces(txn)) race.losses = 0;
+    for (const race of this.#knownRaces(txn).keys()) race.losses = 0;
   }
 
   /** A caller of this member has won, so the other members need not know of the losers. */
   won(txn: TxnRequest, revision: number): void {
-    for (const race of this.#knownRaces(txn)) race.revision = revision;
+    const { machine } = this.#node;
+    const { recentMs, recentWinsMin, recentWinsMax } = raceLimits;
+    for (const [race, key] of this.#knownRaces(txn)) {
+      race.revision = revision;
+      if (machine.isTorn) continue;
+      const { modRevision = 0, version = 0 } = machine.reads.summary(key) ?? {};
+      const atMs = this.#environment.nowMs();
+      race.wins = [{ atMs, modRevision, version, checksum: checksumOf(txn, key) }, ...race.wins]
+        .slice(0, recentWinsMax)
+        .filter((it, i) => i < recentWinsMin || atMs < it.atMs + recentMs);
+    }
   }
 
   /** The pause that a winner should leave. It grows with each loss. Null: none has helped. */
@@ -84,11 +109,11 @@ export class RaceLosers {
 
   #lost(txn: TxnRequest, lossesMin: number): void {
     const nowMs = this.#environment.nowMs();
-    for (const [key, expected] of expectedOf(txn)) {
-      const race = this.#raceOf(key);
-      // A gap helps only a caller that reads again, and not one such as "create if absent".
-      if (race.expected === expected) continue;
-      race.expected = expected;
+    const races = racingOf(txn).flatMap((compare) => {
+      const race = this.#raceOf(mapKey(compare.key));
+      return hasJustRead(race, compare) ? race : [];
+    });
+    for (const race of new Set(races)) {
       const before = lossesOf(race, nowMs);
       race.losses = Math.max(lossesMin, before + 1);
       race.lostMs = nowMs;
@@ -96,9 +121,14 @@ export class RaceLosers {
     }
   }
 
-  #knownRaces(txn: TxnRequest): Race[] {
-    if (this.#races.size === 0) return [];
-    return racingOf(txn).flatMap(({ key }) => this.#races.get(mapKey(key)) ?? []);
+  /** Each with its key. */
+  #knownRaces(txn: TxnRequest): Map<Race, Uint8Array> {
+    const known = new Map<Race, Uint8Array>();
+    for (const { key } of this.#races.size > 0 ? racingOf(txn) : []) {
+      const race = this.#races.get(mapKey(key));
+      if (race) known.set(race, key);
+    }
+    return known;
   }
 
   #raceOf(key: string): Race {
@@ -120,13 +150,22 @@ function racingOf({ compare }: TxnRequest): Compare[] {
     .filter(({ target, rangeEnd }) => target !== CREATE && target !== LEASE && !rangeEnd.length);
 }
 
-/** For each of those keys, a checksum of what the transaction expects there. */
-function expectedOf(txn: TxnRequest): Map<string, number> {
-  const sums = new Map<string, number>();
-  for (const { key, targetUnion } of racingOf(txn)) {
-    const [name, { value = 0n }] = [mapKey(key), targetUnion];
-    const sum = typeof value === 'bigint' ? Number(value) : crc32c(value);
-    sums.set(name, (sums.get(name) ?? 0) + sum);
+/** A gap helps only a caller that has just read the key. In doubt, the member assumes so. */
+function hasJustRead({ wins }: Race, { targetUnion: expected }: Compare): boolean {
+  if (wins.length < raceLimits.recentWinsMin) return true;
+  if (expected.case === 'value') {
+    const checksum = crc32c(expected.value);
+    return wins.some((it) => it.checksum === checksum);
   }
-  return sums;
+  const field = expected.case === 'version' ? 'version' : 'modRevision';
+  return wins.some((it) => it[field] === Number(expected.value ?? 0));
+}
+
+/** The checksum of the value that the transaction has put at the key. */
+function checksumOf({ success }: TxnRequest, key: Uint8Array): number | undefined {
+  for (const { request } of success) {
+    if (request.case !== 'requestPut' || !equalBytes(request.value.key, key)) continue;
+    return crc32c(request.value.value);
+  }
+  return undefined;
 }

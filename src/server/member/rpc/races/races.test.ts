@@ -102,12 +102,12 @@ describe('a transaction that has lost', () => {
     await expect(race(2, { success })).rejects.toThrow('too large');
   });
 
-  it('makes the winners pause longer with each loss after a new read, if it asks no advice', async () => {
+  it('makes the winners pause longer from its second loss on, if it asks no advice', async () => {
     const gapMs = async () =>
       (await race(member.machine.revision, { attempt: {} })).backoff?.pauseMs;
     await race(2, { attempt: {} });
     expect(await gapMs()).toBe(0);
-    await Promise.all([race(2), race(2)]);
+    await race(2);
     expect(await gapMs()).toBe(0);
     await race(3);
     expect(await gapMs()).toBe(2 * raceLimits.loserGapMs);
