@@ -20,6 +20,8 @@ const TOOLS = `
   store() { worker $1 api "$2\n[[durable_objects.bindings]]\nname = 'MEMBER'"; }
   commit() { (cd $1; git init; git add .; git -c user.name=a -c user.email=a@a.test commit -m $1) }
   mono() { store $1/store; worker $1/web web "[[services]]\nservice = 'api'"; commit $1; }
+  apart() { store $1/packages/db; worker $1/apps/web web "[[services]]\nservice = 'api'"; }
+  workspace() { apart $1; echo '{"workspaces":["*/*"]}' > $1/package.json; }
   move() { mkdir -p $2; mv $1/wrangler.toml $2; }
   jsonc() {
     rm $1/wrangler.toml
@@ -71,6 +73,13 @@ it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
   [`login . B, ${MONO}, mono b`, all('B')],
   [`${MONO}, mono b, login b/store B`, { 'a/web': 'A', 'b/web': 'B' }],
   [`login . B, ${MONO}, cp -r a/web b, commit b`, { b: 'refuses: A,B' }],
+  [
+    'workspace a, workspace b, login a/packages/db A',
+    { 'a/apps/web': 'A', 'b/apps/web': 'refuses: A' },
+  ],
+  ['apart a, touch a/pnpm-workspace.yaml, login a/packages/db A, mv a b', { 'b/apps/web': 'A' }],
+  ['workspace a, login a/apps/web A', { 'a/packages/db': 'A' }],
+  ['apart a, echo {} > a/package.json, login a/packages/db A', { 'a/apps/web': 'refuses: A' }],
   [`${MONO}, shallow a b`, all('A')],
   ['mono b, shallow b a, login a/store A', all('A')],
   [`${MONO}, shallow a b, login . A`, all('A')],

@@ -73,8 +73,12 @@ export function isTied(place: Place, login: Login): boolean {
   if (home === undefined || project.repository !== null) return false;
   // Without git, only their folders and a service binding show that two Workers belong together.
   if (contains(home.folder, project.folder)) return true;
-  const beside = place.projectIn(join(dirname(home.folder), basename(project.folder)));
-  return beside !== null && isOwn(beside, login) && (binds(home, beside) || binds(beside, home));
+  const beside = join(dirname(home.folder), basename(project.folder));
+  // The workspace may have moved, so any end of the recorded path may lie in it.
+  const [root, names] = [place.workspace?.(), project.folder.split(sep)];
+  return [beside, ...(root ? names.map((_, i) => join(root, ...names.slice(i))) : [])]
+    .map((folder) => place.projectIn(folder))
+    .some((it) => it && isOwn(it, login) && (binds(home, it) || binds(it, home)));
 }
 
 /** Whether the folder may mean this login, although it must not use it without a tie. */
