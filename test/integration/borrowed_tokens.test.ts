@@ -1,14 +1,14 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Profile } from '../../src/cli/logins/login.ts';
-import { type Scope, writeProfiles } from '../../src/cli/logins/profiles.ts';
-import { runHere, scratchDirectory } from '../support/cli/run.ts';
+import { profilesPath, type Scope, writeProfiles } from '../../src/cli/logins/profiles.ts';
+import { type RunOptions, runHere, scratchDirectory } from '../support/cli/run.ts';
 import { builtModule } from '../support/testing/build.ts';
 
 /** A folder that may borrow two logins for one cluster. */
@@ -58,7 +58,8 @@ function borrowing(url: string, ...logins: readonly Partial<Profile>[]) {
   writeProfiles(environment, new Map(scopes));
   const cwd = vi.spyOn(process, 'cwd').mockReturnValue(home);
   onTestFinished(() => cwd.mockRestore());
-  return async (line: string) => (await runHere(line.split(' '), { environment })).code;
+  return async (line: string, options?: RunOptions) =>
+    (await runHere(line.split(' '), { environment, ...options })).code;
 }
 
 it('a later token gives a command no more rights while the first is valid', async () => {
@@ -85,16 +86,38 @@ it('a token that has expired gives way to the next login', async () => {
   expect(await borrowing(url, expired, { token: root })('get key --token expired.1')).toBe(13);
 });
 
-it('a saved password gives way to the next login only if the cluster rejects it', async () => {
+it('a password gives way to the next login only if it is rejected, or its command fails', async () => {
   const { url } = await start();
   for (const [code, first] of [
     [0, { user: 'deleted', password: 'ann' }],
     [0, { user: 'ann', password: 'changed' }],
     [13, { user: 'ann', password: 'ann' }],
+    [0, { user: 'ann', password_command: 'echo changed' }],
+    [0, { user: 'ann', password_command: 'exit 1' }],
+    [13, { user: 'ann', password_command: 'echo ann' }],
   ] as const) {
     const run = borrowing(url, first, { user: 'root', password: 'root' });
     expect([await run('get key'), await run('put key 1')]).toEqual([0, code]);
   }
+});
+
+it('a user who cancels the password command gets the later login only by choice', async () => {
+  const { url } = await start();
+  const first = { user: 'ann', password_command: 'exit 1' };
+  const run = borrowing(url, first, { user: 'root', password: 'root' });
+  expect(await run('put key 1', { isTTY: true, input: '\n' })).toBe(1);
+  expect(await run('put key 1', { isTTY: true, input: 'y\n' })).toBe(0);
+});
+
+it('a password command runs once, and login --as saves nothing that it prints', async () => {
+  const { url } = await start();
+  const runs = join(scratchDirectory(), 'runs');
+  const first = { user: 'ann', password_command: `echo run>> "${runs}" && echo ann` };
+  const run = borrowing(url, first, { user: 'root', password: 'root' });
+  expect([await run('get key'), readFileSync(runs, 'utf8').trim()]).toEqual([0, 'run']);
+  expect([await run('login --as prod'), await run('put key 1')]).toEqual([0, 13]);
+  const saved = readFileSync(profilesPath({ XDG_CONFIG_HOME: process.cwd() }), 'utf8');
+  expect(saved).not.toMatch(/password\W+ann/);
 });
 
 it("a deleted user's commands do not go on with root's earlier login", async () => {
