@@ -15,7 +15,7 @@ import { asFailure, badArguments, Exit, Failure } from './failure.ts';
 import { type Fetch, fetchWith, socketUrl, tlsOf } from './http_fetch.ts';
 import { beforeWrites, readOnlyError } from './read_only.ts';
 import { Replies } from './replies.ts';
-import { hasTerminal, isConfirmed, loginOf, type Streams } from './terminal.ts';
+import { loginOf, type Streams } from './terminal.ts';
 
 /** The command that uses a target. */
 export interface User extends Streams {
@@ -38,7 +38,6 @@ export class Target {
   #access: Access;
   #settled: Promise<this> | null = null;
   #auth: Promise<AuthOptions | null> | null = null;
-  #triedAuth: AuthOptions | null = null;
   #etcd: Etcd | null = null;
   #isAnnounced = false;
 
@@ -66,8 +65,7 @@ export class Target {
 
   /** This target, with a spare login if the cluster rejects the saved one. */
   settled(): Promise<this> {
-    this.#settled ??= spareFor(this.#access, this.#streams).then(({ spare, auth }) => {
-      this.#triedAuth = auth;
+    this.#settled ??= spareFor(this.#access, this.#streams).then((spare) => {
       if (spare) this.#access = { ...this.#access, name: spare.name, ...spare.credential };
       return this;
     });
@@ -182,7 +180,6 @@ export class Target {
 
   async #readAuth(): Promise<AuthOptions | null> {
     await this.settled();
-    if (this.#triedAuth) return this.#triedAuth;
     const { name, user, password = null, password_command: command, token } = this.access;
     if (user === undefined) return token === undefined ? null : { token };
     if (command === undefined) return loginOf(this.#streams, user, password, this.#question);
@@ -205,33 +202,19 @@ export class Target {
 }
 
 /**
- * Finds the spare that replaces a rejected token or password. A valid one stays although it may
- * lack a permission, since a spare may have more rights.
- * @returns also the login that stays, if it was read: a password command must run only once
+ * The spare that replaces a rejected token or saved password, or null. A valid one stays although
+ * it may lack a permission, since a spare may have more rights.
  */
 export async function spareFor({ spares = [], ...access }: Access, user: User) {
-  let spare: Spare | null = null;
-  for (const next of spares) {
-    const tried: Access = { ...access, name: spare?.name ?? access.name, ...spare?.credential };
-    if ((tried.password ?? tried.password_command ?? tried.token) === undefined) break;
-    const target = new Target(tried, user);
-    if (!(await givesWay(target, next, user))) return { spare, auth: await target.auth() };
-    spare = next;
+  let chosen: Spare | null = null;
+  for (const spare of spares) {
+    const tried: Access = { ...access, ...chosen?.credential };
+    // A password command may ask its user, who must not get more rights by canceling it.
+    if ((tried.password ?? tried.token) === undefined) break;
+    const error = await new Target(tried, user).checkLogin().catch((it: unknown) => it);
+    if (!(error instanceof EtcdError)) break;
+    if (!isTokenInvalid(error) && !hasClass(error.message, 'wrongPassword')) break;
+    chosen = spare;
   }
-  return { spare, auth: null };
-}
-
-/** @throws Failure if the password command fails, and the user wants no other login */
-async function givesWay(target: Target, next: Spare, user: User): Promise<boolean> {
-  const failure = await target.auth().catch((it: unknown) => it);
-  if (failure instanceof Failure) {
-    // A user who has canceled the command's prompt must not get more rights by that.
-    const question = `${failure.message}; use the later login ${next.name}?`;
-    if (!hasTerminal(user)) user.err.line(`${failure.message}; using the later login ${next.name}`);
-    else if (!(await isConfirmed(user, question))) throw failure;
-    return true;
-  }
-  const error = await target.checkLogin().catch((it: unknown) => it);
-  if (!(error instanceof EtcdError)) return false;
-  return isTokenInvalid(error) || hasClass(error.message, 'wrongPassword');
+  return chosen;
 }

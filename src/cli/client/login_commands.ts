@@ -107,7 +107,7 @@ async function login(task: Task): Promise<void> {
   if (urls === undefined) {
     const scopes = readProfiles(environment);
     const { login, spares } = savedLogin(task, factsOf(environment, '.', scopes), name);
-    const { spare } = await spareFor({ ...login.profile, name, spares }, task);
+    const spare = await spareFor({ ...login.profile, spares }, task);
     const profile = spare ? { ...login.profile, ...spare.credential } : login.profile;
     writeProfiles(environment, withLogin(scopes, place, name, profile));
     return err.line(done);

@@ -19,8 +19,6 @@ export interface Site {
   readonly origin?: string | undefined;
   /** Those of all Workers that git tracks. */
   readonly paths?: () => readonly string[];
-  /** The root of the package manager's workspace. */
-  readonly workspace?: () => string | null;
 }
 
 /** The folder of a Worker, and the facts that stay the same when it is moved or cloned. */
@@ -86,7 +84,7 @@ export const placeAt = (folder: string, isHome: boolean): Place =>
   Object.assign(siteAt(folder), { isHome, projects: around(folder), projectIn: projectAt });
 
 function siteAt(folder: string, was?: Project): Site {
-  const repository = nearest(folder, (at) => existsSync(join(at, '.git')));
+  const repository = repositoryOf(folder);
   // Few commands need git, which takes a while in a long history.
   const answers: Record<string, string> = {};
   const ask = (line: string) => (answers[line] ??= git(repository, ...line.split(' ')));
@@ -94,7 +92,6 @@ function siteAt(folder: string, was?: Project): Site {
     folder,
     repository,
     paths: () => ask(LIST_FILES).split('\0').map(dirname),
-    workspace: () => nearest(folder, isWorkspace),
     get firstCommit() {
       if (was?.firstCommit && ask(`cat-file -t ${was.firstCommit}`)) return was.firstCommit;
       const isWhole = ask('rev-parse --is-shallow-repository') === 'false';
@@ -114,18 +111,9 @@ function around(folder: string): Project[] {
   return project ? [project, ...outer] : outer;
 }
 
-function nearest(folder: string, isRoot: (folder: string) => boolean): string | null {
-  if (isRoot(folder)) return folder;
-  return dirname(folder) === folder ? null : nearest(dirname(folder), isRoot);
-}
-
-function isWorkspace(folder: string): boolean {
-  try {
-    if (existsSync(join(folder, 'pnpm-workspace.yaml'))) return true;
-    return /"workspaces"\s*:/.test(readFileSync(join(folder, 'package.json'), 'utf8'));
-  } catch {
-    return false;
-  }
+function repositoryOf(folder: string): string | null {
+  if (existsSync(join(folder, '.git'))) return folder;
+  return dirname(folder) === folder ? null : repositoryOf(dirname(folder));
 }
 
 function workerIn(path: string): Pick<Project, 'hasMembers' | 'worker' | 'account' | 'services'> {

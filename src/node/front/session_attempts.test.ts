@@ -62,3 +62,12 @@ it('keepalives earn second attempts at a port that has no other calls', () => {
   staySilent();
   expect(attempts).toHaveLength(2);
 });
+
+it('a long election uses up no second attempts', () => {
+  const { attempts, staySilent } = stalledStream();
+  for (let i = 1; i < 10; i++) {
+    staySilent();
+    attempts[i]?.answered({ ...RENEWED, more: false, failure: EtcdError.of('noLeader') });
+  }
+  expect(attempts).toHaveLength(10);
+});

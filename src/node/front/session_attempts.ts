@@ -1,3 +1,5 @@
+import { isError } from '../../shared/api/errors/classify.ts';
+import { CLIENT_ERRORS } from '../../shared/api/errors/client_errors.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
 import { outcomeOfError } from '../../shared/api/errors/outcome.ts';
 import type { Freshness } from '../../shared/api/freshness.ts';
@@ -178,8 +180,10 @@ export class SessionAttempts {
     if (!counts && !this.#ends(attempt, isServed)) {
       this.#mayBeDone ||= !isServed;
       // A member refuses etcd's keepalives during the election that a stalled leader causes. Their
-      // stream has no deadline, so its client would never open another.
-      if (!isFirst && this.#head.method.kind !== 'unary') this.#watchEarlier();
+      // stream has no deadline, so its client would never open another. A refusal adds no load.
+      if (isFirst || this.#head.method.kind === 'unary') return;
+      if (failure && isError(failure, CLIENT_ERRORS.noLeader)) this.#others?.hedges.won();
+      this.#watchEarlier();
       return;
     }
     attempt.ended?.(isServed);
