@@ -1,5 +1,5 @@
 import type { Compare, TxnRequest, TxnResponse } from '../../../shared/api/gen/rpc_pb.ts';
-import { Compare_CompareTarget } from '../../../shared/api/gen/rpc_pb.ts';
+import { Compare_CompareResult, Compare_CompareTarget } from '../../../shared/api/gen/rpc_pb.ts';
 import { raceLimits } from '../../../shared/config/calls/races.ts';
 import { equalBytes, mapKey } from '../../../shared/lib/bytes.ts';
 import { crc32c } from '../../../shared/lib/crc32c.ts';
@@ -151,14 +151,15 @@ function racingOf({ compare }: TxnRequest): Compare[] {
 }
 
 /** A gap helps only a caller that has just read the key. In doubt, the member assumes so. */
-function hasJustRead({ wins }: Race, { targetUnion: expected }: Compare): boolean {
+function hasJustRead({ wins }: Race, { targetUnion: expected, result }: Compare): boolean {
   if (wins.length < raceLimits.recentWinsMin) return true;
   if (expected.case === 'value') {
     const checksum = crc32c(expected.value);
     return wins.some((it) => it.checksum === checksum);
   }
   const field = expected.case === 'version' ? 'version' : 'modRevision';
-  return wins.some((it) => it[field] === Number(expected.value ?? 0));
+  const [number, isBound] = [Number(expected.value ?? 0), result === Compare_CompareResult.LESS];
+  return wins.some((it) => (isBound ? it[field] < number : it[field] === number));
 }
 
 /** The checksum of the value that the transaction has put at the key. */
