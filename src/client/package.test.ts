@@ -21,10 +21,10 @@ describe('the published client', () => {
   }, 60_000);
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  it('is about 58 kB compressed', () => {
+  it('is about 59 kB compressed', () => {
     const code = readFileSync(bundle, 'utf8');
-    expect(gzipSync(code).length).toBeLessThan(59_000);
-    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(42_500);
+    expect(gzipSync(code).length).toBeLessThan(59_500);
+    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(43_000);
   });
 
   it('imports nothing and uses no platform-specific names', () => {

@@ -26,6 +26,10 @@ export class Endpoint {
   readonly channel: Channel;
   /** The attempts that stay open here although their calls have moved on. */
   slowAttempts = 0;
+  /** Until then a call tries other endpoints beside a slow response of this one. */
+  trialUntilMs = 0;
+  /** Another endpoint has won the last such trial. */
+  hasLostTrial = false;
   /** Until then the client assumes that the server still knows no idempotency keys. */
   keylessUntilMs = 0;
   responsiveness = new Responsiveness(nowMs, wallClock.setTimer);

@@ -90,7 +90,7 @@ describe('a slow response', () => {
     expect(await timed(etcd.get('k'))).toEqual(['no error', 0]);
   });
 
-  it('sends no later call to a dead endpoint', async () => {
+  it('sends no later call to a dead endpoint that has had its share', async () => {
     const etcd = new Servers({ a: link(8), b: reading(stopped) }).open();
     for (let i = 0; i < 4; i++) expect(await timed(etcd.get('k'))).toEqual(['no error', 8]);
   });
@@ -134,6 +134,13 @@ describe('a slow response', () => {
     expect(servers.asked.filter((it) => it.endsWith('range'))).toHaveLength(3);
   });
 
+  it('lets only one of parallel reads try other endpoints, and the rest follow if it wins', async () => {
+    const reads = (etcd: Etcd) => Promise.all(Array.from({ length: 10 }, () => etcd.get('k')));
+    expect(await timed(reads(three(link(0.6)).open()))).toEqual(['no error', 6]);
+    const etcd = new Servers({ a: link(2), b: reading(slow(300)) }).open();
+    expect(await timed(reads(etcd))).toEqual(['no error', 3]);
+  });
+
   it('ends with the timeout or the signal of its call', async () => {
     const late = [{ code: Code.deadlineExceeded }, 10];
     expect(await timed(three(link(20)).open().get('k'))).toMatchObject(late);
@@ -162,8 +169,8 @@ describe('a read leaves an endpoint', () => {
   });
 
   it.each([
-    [10_000, 5],
-    [0, 3],
+    [10_000, 7],
+    [0, 4],
   ])('for one with a faster link, at a timeout of %i', async (timeoutMs, seconds) => {
     const etcd = new Servers({ a: link(12), b: link(12), c: link(1.5) }).open({ timeoutMs });
     expect(await timed(etcd.get('k'))).toEqual(['no error', seconds]);
@@ -175,11 +182,9 @@ describe('a read leaves an endpoint', () => {
     expect(await timed(etcd.get('k'))).toEqual(['no error', 3]);
   });
 
-  it('that dies after the other one was no faster', async () => {
-    const servers = new Servers({ a: trickling(8, 'dies'), b: trickling(9, 'ends') });
-    const etcd = servers.open({ timeoutMs: 50_000 });
-    setTimeout(() => servers.become('a', stopped), 8_000);
-    expect((await timed(etcd.get('k')))[0]).toBe('no error');
+  it('for one that has a link of its own, although that is not much faster', async () => {
+    const etcd = new Servers({ a: link(11), b: link(6) }).open();
+    expect(await timed(etcd.get('k'))).toEqual(['no error', 9]);
   });
 
   it.each([

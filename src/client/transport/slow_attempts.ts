@@ -11,6 +11,9 @@ import { Transfers } from './transfers.ts';
  */
 const KEPT_MAX = 2;
 
+/** A call looks so often for the end of another's trial, because that request may have ended. */
+const CHECK_MS = 50;
+
 /**
  * The attempts of a call that may run twice. The client cannot tell a slow response from a lost
  * one. So an attempt that has used up its share of the time lets the next one begin, but stays
@@ -27,6 +30,8 @@ export class SlowAttempts<T> {
   readonly #transfers = new Transfers<T>();
   /** Those at which the call has given up an attempt to free a connection. */
   #left: Set<Endpoint> | undefined;
+  /** The endpoint beside whose slow response this call tries the others. */
+  #onTrial: Endpoint | undefined;
   #isOver = false;
 
   /** @param deadlineMs of the whole call */
@@ -53,6 +58,7 @@ export class SlowAttempts<T> {
       let ahead: Promise<T> | undefined;
       const onProgress = (bytes: number): void => {
         endpoint.heard();
+        if (this.#onTrial) this.#onTrial.trialUntilMs = nowMs() + shareMs;
         ahead ??= count(sent, bytes);
         if (ahead) hangUp.abort(deadlineExceeded());
       };
@@ -64,8 +70,8 @@ export class SlowAttempts<T> {
         // The channel reports the end of the whole call, and knows whether it has sent the request.
         if (context.deadlineMs >= this.#deadlineMs - 1) return;
         const leftMs = transfers.heardMs + shareMs - nowMs();
-        if (leftMs > 0 && isLast() && !this.#isOver) {
-          cancel = platformClock.after(leftMs, check);
+        if (leftMs > 0 && !this.#isOver && (isLast() || !this.#beginsTrial(endpoint, shareMs))) {
+          cancel = platformClock.after(isLast() ? leftMs : CHECK_MS, check);
           return;
         }
         reject(deadlineExceeded());
@@ -82,6 +88,7 @@ export class SlowAttempts<T> {
       sent.then((response) => {
         if (this.#kept.has(endpoint) && !this.#answer)
           this.#endpoints.returnTo(endpoint, (nowMs() - startMs) / shareMs);
+        if (this.#onTrial && !this.#answer) this.#onTrial.hasLostTrial = this.#onTrial !== endpoint;
         resolve(response);
         this.#settle(sent);
       }, reject);
@@ -99,7 +106,17 @@ export class SlowAttempts<T> {
   /** The call is over. A request that stays open would keep a process running. */
   end(): void {
     this.#isOver = true;
+    if (this.#onTrial) this.#onTrial.trialUntilMs = 0;
     for (const hangUp of this.#kept.values()) hangUp.abort();
+  }
+
+  /** Parallel trials would fill a slow link. So a call awaits another's, until its last share. */
+  #beginsTrial(endpoint: Endpoint, shareMs: number): boolean {
+    const untilMs = Math.min(endpoint.trialUntilMs, this.#deadlineMs - shareMs);
+    if (!this.#onTrial && !endpoint.hasLostTrial && nowMs() < untilMs) return false;
+    this.#onTrial ??= endpoint;
+    this.#onTrial.trialUntilMs = nowMs() + shareMs;
+    return true;
   }
 
   #settle(answer: Promise<T>): void {

@@ -2,10 +2,11 @@ import { nowMs } from '../limits.ts';
 
 /** A response has this part of its attempt's time to show its speed. */
 const TRIAL_SHARE = 1 / 6;
-/** Responses that share the client's own link are about equally fast. */
-const FASTER = 2;
+/** A second response on the client's own link halves the speed of the first, and is as fast. */
+const SLOWED = 3 / 4;
+const SPREAD = 2;
 
-/** The responses that arrive for one call. Two at once are only of use if one has a faster link. */
+/** The responses that arrive for one call. Two on the same link would only delay each other. */
 export class Transfers<T> {
   /** When a part last arrived. */
   heardMs = -Infinity;
@@ -14,6 +15,7 @@ export class Transfers<T> {
   #ahead: Promise<T> | undefined;
   #aheadBytes = 0;
   #bytes = 0;
+  #startMs = 0;
 
   /**
    * An attempt begins.
@@ -25,13 +27,16 @@ export class Transfers<T> {
     if (this.#ahead) this.rivals++;
     return (response, bytes) => {
       this.heardMs = nowMs();
+      if (this.#bytes === 0) this.#startMs = this.heardMs;
       if (ownBytes === 0) [bytesBefore, firstMs] = [this.#bytes, this.heardMs];
       ownBytes += bytes;
       this.#bytes += bytes;
       if (ownBytes > this.#aheadBytes) [this.#ahead, this.#aheadBytes] = [response, ownBytes];
-      const isSlow = ownBytes < FASTER * (this.#bytes - bytesBefore - ownBytes);
-      const hasLost = isSlow && this.heardMs >= firstMs + TRIAL_SHARE * shareMs;
-      return hasLost && this.#ahead !== response ? this.#ahead : undefined;
+      const [otherBytes, besideMs] = [this.#bytes - bytesBefore - ownBytes, this.heardMs - firstMs];
+      if (this.#ahead === response || besideMs < TRIAL_SHARE * shareMs) return undefined;
+      const hasSlowed = otherBytes / besideMs < (SLOWED * bytesBefore) / (firstMs - this.#startMs);
+      const isAsFast = ownBytes < SPREAD * otherBytes && otherBytes < SPREAD * ownBytes;
+      return hasSlowed && isAsFast ? this.#ahead : undefined;
     };
   }
 
