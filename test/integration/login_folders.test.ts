@@ -22,6 +22,7 @@ const TOOLS = `
   mono() { store $1/store; worker $1/web web "[[services]]\nservice = 'api'"; commit $1; }
   apart() { store $1/packages/db; worker $1/apps/web web "[[services]]\nservice = 'api'"; }
   workspace() { apart $1; echo '{"workspaces":["*/*"]}' > $1/package.json; }
+  pnpm() { printf "packages:\n- 'apps/*' # x/*\n- packages/**\n- '!**/old'" > $1/pnpm-workspace.yaml; }
   move() { mkdir -p $2; mv $1/wrangler.toml $2; }
   jsonc() {
     rm $1/wrangler.toml
@@ -77,7 +78,13 @@ it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
     'workspace a, workspace b, login a/packages/db A',
     { 'a/apps/web': 'A', 'b/apps/web': 'refuses: A' },
   ],
-  ['apart a, touch a/pnpm-workspace.yaml, login a/packages/db A, mv a b', { 'b/apps/web': 'A' }],
+  ['apart a, pnpm a, login a/packages/db A, mv a b', { 'b/apps/web': 'A' }],
+  ['workspace a, login a/packages/db A, mv a/packages/db a/packages/kv', { 'a/apps/web': 'A' }],
+  ['workspace a, store a/x/db, login a/x/db A', { 'a/apps/web': 'refuses: A' }],
+  ['workspace a, store a/apps/db, login a/apps/db A, login a/packages/db B', { 'a/apps/web': 'A' }],
+  ['workspace a, workspace a/x/y, login a/x/y/packages/db A', { 'a/apps/web': 'refuses: A' }],
+  ['apart a, pnpm a, move a/packages/db a/x/db, login a/x/db A', { 'a/apps/web': 'refuses: A' }],
+  ['apart a, pnpm a, store a/packages/old, login a/packages/db A', { 'a/apps/web': 'A' }],
   ['workspace a, login a/apps/web A', { 'a/packages/db': 'A' }],
   ['apart a, echo {} > a/package.json, login a/packages/db A', { 'a/apps/web': 'refuses: A' }],
   [`${MONO}, shallow a b`, all('A')],

@@ -7,6 +7,7 @@ import {
   typedName,
 } from '../../node/common/wrangler_files.ts';
 import { parseConfiguration } from '../../shared/wrangler/read_file.ts';
+import { packagesBeside } from './workspace.ts';
 
 /** A folder, and the facts of its git repository. */
 export interface Site {
@@ -19,6 +20,8 @@ export interface Site {
   readonly origin?: string | undefined;
   /** Those of all Workers that git tracks. */
   readonly paths?: () => readonly string[];
+  /** The folders of the package manager's workspace. */
+  readonly packages?: () => readonly string[];
 }
 
 /** The folder of a Worker, and the facts that stay the same when it is moved or cloned. */
@@ -92,6 +95,7 @@ function siteAt(folder: string, was?: Project): Site {
     folder,
     repository,
     paths: () => ask(LIST_FILES).split('\0').map(dirname),
+    packages: () => packagesBeside(folder),
     get firstCommit() {
       if (was?.firstCommit && ask(`cat-file -t ${was.firstCommit}`)) return was.firstCommit;
       const isWhole = ask('rev-parse --is-shallow-repository') === 'false';

@@ -73,12 +73,14 @@ export function isTied(place: Place, login: Login): boolean {
   if (home === undefined || project.repository !== null) return false;
   // Without git, only their folders and a service binding show that two Workers belong together.
   if (contains(home.folder, project.folder)) return true;
-  const beside = join(dirname(home.folder), basename(project.folder));
-  // The workspace may have moved, so any end of the recorded path may lie in it.
-  const [root, names] = [place.workspace?.(), project.folder.split(sep)];
-  return [beside, ...(root ? names.map((_, i) => join(root, ...names.slice(i))) : [])]
-    .map((folder) => place.projectIn(folder))
-    .some((it) => it && isOwn(it, login) && (binds(home, it) || binds(it, home)));
+  const isBound = (it: Project | null) =>
+    it !== null && isOwn(it, login) && (binds(home, it) || binds(it, home));
+  if (isBound(place.projectIn(join(dirname(home.folder), basename(project.folder))))) return true;
+  // A third Worker with one of their names would leave open which two belong together.
+  const pair = (home.packages?.() ?? [])
+    .flatMap((folder) => place.projectIn(folder) ?? [])
+    .filter(({ worker }) => worker === home.worker || worker === project.worker);
+  return pair.length === 2 && pair.some(isBound);
 }
 
 /** Whether the folder may mean this login, although it must not use it without a tie. */

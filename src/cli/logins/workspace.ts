@@ -1,0 +1,46 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+
+/** The packages of the nearest workspace that lists this folder, or none. */
+export function packagesBeside(folder: string, root = dirname(folder)): string[] {
+  const patterns = patternsIn(root);
+  const expand = (pattern: string) => foldersAt(root, pattern.split('/'));
+  const excluded = patterns.flatMap((it) => (it.startsWith('!') ? expand(it.slice(1)) : []));
+  const packages = [...new Set(patterns.flatMap(expand))].filter((it) => !excluded.includes(it));
+  if (packages.includes(folder)) return packages;
+  return dirname(root) === root ? [] : packagesBeside(folder, dirname(root));
+}
+
+function patternsIn(root: string): string[] {
+  const read = (name: string) => readFileSync(join(root, name), 'utf8');
+  const ofNpm = () => {
+    const { workspaces } = JSON.parse(read('package.json').trim());
+    return [...(workspaces.packages ?? workspaces)].map(String);
+  };
+  const ofPnpm = () => {
+    const text = read('pnpm-workspace.yaml');
+    // An import would slow the start of every command.
+    const yaml = createRequire(import.meta.url)('js-yaml') as typeof import('js-yaml');
+    return (yaml.load(text) as { packages: unknown[] }).packages.map(String);
+  };
+  return [...orNone(ofNpm), ...orNone(ofPnpm)];
+}
+
+function foldersAt(folder: string, [name, ...rest]: readonly string[]): string[] {
+  if (name === undefined) return [folder];
+  if (name !== '*' && name !== '**') return foldersAt(join(folder, name), rest);
+  const inside = orNone(() => readdirSync(folder, { withFileTypes: true }))
+    .filter((it) => it.isDirectory() && it.name !== 'node_modules' && !it.name.startsWith('.'))
+    .flatMap((it) => foldersAt(join(folder, it.name), name === '*' ? rest : [name, ...rest]));
+  return name === '*' ? inside : [...foldersAt(folder, rest), ...inside];
+}
+
+/** A file that is missing or damaged is no fact. */
+function orNone<T>(read: () => T[]): T[] {
+  try {
+    return read();
+  } catch {
+    return [];
+  }
+}
