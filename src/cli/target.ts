@@ -17,6 +17,9 @@ import { beforeWrites, readOnlyError } from './read_only.ts';
 import { Replies } from './replies.ts';
 import { loginOf, type Streams } from './terminal.ts';
 
+/** The exit code of a program that has handled Ctrl-C. */
+const INTERRUPTED = 130;
+
 /** The command that uses a target. */
 export interface User extends Streams {
   readonly timeoutMs: number;
@@ -58,7 +61,7 @@ export class Target {
     });
   }
 
-  /** Its credential is final after {@link settled}. */
+  /** Its credential is final after {@link settled}, or with a password command after {@link auth}. */
   get access(): Access {
     return this.#access;
   }
@@ -66,7 +69,7 @@ export class Target {
   /** This target, with a spare login if the cluster rejects the saved one. */
   settled(): Promise<this> {
     this.#settled ??= spareFor(this.#access, this.#streams).then((spare) => {
-      if (spare) this.#access = { ...this.#access, name: spare.name, ...spare.credential };
+      if (spare) this.#use(spare);
       return this;
     });
     return this.#settled;
@@ -183,13 +186,30 @@ export class Target {
     const { name, user, password = null, password_command: command, token } = this.access;
     if (user === undefined) return token === undefined ? null : { token };
     if (command === undefined) return loginOf(this.#streams, user, password, this.#question);
-    const { execSync } = await import('node:child_process');
-    try {
-      const printed = execSync(command, { stdio: ['inherit', 'pipe', 'inherit'] }).toString();
-      return { username: user, password: printed.replace(/\r?\n$/, '') };
-    } catch {
-      throw new Failure(`the password command of the profile ${name} failed: ${command}`);
+    const { spawnSync } = await import('node:child_process');
+    const run = spawnSync(command, { shell: true, stdio: ['inherit', 'pipe', 'inherit'] });
+    const auth = { username: user, password: `${run.stdout}`.replace(/\r?\n$/, '') };
+    const failed = `the password command of the profile ${name} failed`;
+    const [spare] = this.access.spares ?? [];
+    // A user who interrupts the password command wants no other login.
+    if (!spare || run.signal || run.status === INTERRUPTED) {
+      if (run.status === 0) return auth;
+      throw new Failure(`${failed}: ${command}`);
     }
+    const tried = { ...this.access, password: auth.password, password_command: undefined };
+    if (run.status === 0 && !(await isRejected(tried, this.#streams))) return auth;
+    const problem = run.status === 0 ? `the cluster rejects the password of ${user}` : failed;
+    this.#use(spare);
+    this.#settled = null;
+    await this.settled();
+    this.#streams.err.line(`${problem}: using the later login of ${this.access.user ?? 'a token'}`);
+    return this.#readAuth();
+  }
+
+  #use(spare: Spare): void {
+    const { spares = [] } = this.#access;
+    const left = spares.slice(spares.indexOf(spare) + 1);
+    this.#access = { ...this.#access, name: spare.name, ...spare.credential, spares: left };
   }
 
   #urlOf(endpoint: string): string {
@@ -209,12 +229,17 @@ export async function spareFor({ spares = [], ...access }: Access, user: User) {
   let chosen: Spare | null = null;
   for (const spare of spares) {
     const tried: Access = { ...access, ...chosen?.credential };
-    // A password command may ask its user, who must not get more rights by canceling it.
+    // A password command may ask its user, so it runs only when a request needs the password.
     if ((tried.password ?? tried.token) === undefined) break;
-    const error = await new Target(tried, user).checkLogin().catch((it: unknown) => it);
-    if (!(error instanceof EtcdError)) break;
-    if (!isTokenInvalid(error) && !hasClass(error.message, 'wrongPassword')) break;
+    if (!(await isRejected(tried, user))) break;
     chosen = spare;
   }
   return chosen;
+}
+
+async function isRejected(access: Access, user: User): Promise<boolean> {
+  const target = new Target({ ...access, spares: [] }, user);
+  const error = await target.checkLogin().catch((it: unknown) => it);
+  if (!(error instanceof EtcdError)) return false;
+  return isTokenInvalid(error) || hasClass(error.message, 'wrongPassword');
 }

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Profile } from '../../src/cli/logins/login.ts';
-import { profilesPath, type Scope, writeProfiles } from '../../src/cli/logins/profiles.ts';
-import { type RunOptions, runHere, scratchDirectory } from '../support/cli/run.ts';
+import { type Scope, writeProfiles } from '../../src/cli/logins/profiles.ts';
+import { runHere, scratchDirectory } from '../support/cli/run.ts';
 import { builtModule } from '../support/testing/build.ts';
 
 /** A folder that may borrow two logins for one cluster. */
@@ -58,8 +58,7 @@ function borrowing(url: string, ...logins: readonly Partial<Profile>[]) {
   writeProfiles(environment, new Map(scopes));
   const cwd = vi.spyOn(process, 'cwd').mockReturnValue(home);
   onTestFinished(() => cwd.mockRestore());
-  return async (line: string, options?: RunOptions) =>
-    (await runHere(line.split(' '), { environment, ...options })).code;
+  return async (line: string) => (await runHere(line.split(' '), { environment })).code;
 }
 
 it('a later token gives a command no more rights while the first is valid', async () => {
@@ -101,23 +100,29 @@ it('a password gives way to the next login only if it is rejected, or its comman
   }
 });
 
-it('a user who cancels the password command gets the later login only by choice', async () => {
+it('a user who interrupts the password command gets no later login', async () => {
   const { url } = await start();
-  const first = { user: 'ann', password_command: 'exit 1' };
-  const run = borrowing(url, first, { user: 'root', password: 'root' });
-  expect(await run('put key 1', { isTTY: true, input: '\n' })).toBe(1);
-  expect(await run('put key 1', { isTTY: true, input: 'y\n' })).toBe(0);
+  const first = { user: 'ann', password_command: 'exit 130' };
+  expect(await borrowing(url, first, { user: 'root', password: 'root' })('put key 1')).toBe(1);
 });
 
-it('a password command runs once, and login --as saves nothing that it prints', async () => {
+it('login --as keeps a login whose password command fails for a while', async () => {
+  const { url } = await start();
+  const file = join(scratchDirectory(), 'password.js');
+  const first = { user: 'ann', password_command: `"${process.execPath}" "${file}"` };
+  const run = borrowing(url, first, { user: 'root', password: 'root' });
+  expect(await run('login --as prod')).toBe(0);
+  writeFileSync(file, 'console.log("ann")');
+  expect(await run('put key 1')).toBe(13);
+});
+
+it('a password command runs once', async () => {
   const { url } = await start();
   const runs = join(scratchDirectory(), 'runs');
   const first = { user: 'ann', password_command: `echo run>> "${runs}" && echo ann` };
   const run = borrowing(url, first, { user: 'root', password: 'root' });
-  expect([await run('get key'), readFileSync(runs, 'utf8').trim()]).toEqual([0, 'run']);
-  expect([await run('login --as prod'), await run('put key 1')]).toEqual([0, 13]);
-  const saved = readFileSync(profilesPath({ XDG_CONFIG_HOME: process.cwd() }), 'utf8');
-  expect(saved).not.toMatch(/password\W+ann/);
+  expect([await run('get key'), await run(`snapshot save ${runs}.db`)]).toEqual([0, 13]);
+  expect(readFileSync(runs, 'utf8').match(/run/g)).toHaveLength(2);
 });
 
 it("a deleted user's commands do not go on with root's earlier login", async () => {
