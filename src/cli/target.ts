@@ -61,7 +61,7 @@ export class Target {
     });
   }
 
-  /** Its credential is final after {@link settled}, or with a password command after {@link auth}. */
+  /** Its credential is final after {@link settled}, unless its password command fails. */
   get access(): Access {
     return this.#access;
   }
