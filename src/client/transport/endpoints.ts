@@ -5,6 +5,7 @@ import { Code, connectionLost, EtcdError, isResumableOrLate } from '../error.ts'
 import { type HangUp, nowMs } from '../limits.ts';
 import { Broadcast } from '../shared.ts';
 import type { CallContext, Channel } from './channel.ts';
+import type { Link } from './transfers.ts';
 
 /** A probe without a response must not keep a process running for long. */
 const PROBE_MS = 3_000;
@@ -21,15 +22,14 @@ const SILENT_MS = 1_500;
  */
 const LEADER_SEARCH_PAUSE_MS = 30_000;
 
+/** If the other endpoints have failed their chance, they get the next after so many slow calls. */
+const RETURNS = 16;
+
 /** An endpoint, and whether it responds. */
 export class Endpoint {
   readonly channel: Channel;
   /** The attempts that stay open here although their calls have moved on. */
   slowAttempts = 0;
-  /** Until then a call tries other endpoints beside a slow response of this one. */
-  trialUntilMs = 0;
-  /** Another endpoint has won the last such trial. */
-  hasLostTrial = false;
   /** Until then the client assumes that the server still knows no idempotency keys. */
   keylessUntilMs = 0;
   responsiveness = new Responsiveness(nowMs, wallClock.setTimer);
@@ -96,13 +96,16 @@ function isAnswer(error: unknown): boolean {
 export class Endpoints {
   readonly #all: readonly Endpoint[];
   #preferred = 0;
-  #returnedTo: Endpoint | undefined;
+  #answeredBy: Endpoint | undefined;
+  /** How often that endpoint has won by its head start, since another one last answered. */
+  #returns = 0;
   /**
    * How often the client moved on to find the leader. The leader may not be among the endpoints, so
    * the number of moves is limited.
    */
   #moves = 0;
   #searchPausedUntilMs = 0;
+  readonly link: Link = { bytes: 0, behindBytes: 0, isShared: false, trialUntilMs: 0 };
   readonly hedges = new Hedges();
 
   constructor(channels: readonly Channel[]) {
@@ -177,15 +180,23 @@ export class Endpoints {
     this.#searchPausedUntilMs = nowMs() + LEADER_SEARCH_PAUSE_MS;
   }
 
+  /** The endpoint has answered a call that may run twice. */
+  answeredBy(endpoint: Endpoint): void {
+    if (this.#answeredBy !== endpoint) this.#returns = 0;
+    this.#answeredBy = endpoint;
+  }
+
   /**
    * An endpoint that the client has left has responded after all, and before the next one. It may
-   * owe that to its head start, so the client does not return to it twice in a row.
+   * owe that to its head start, so the next one gets a chance unless this was a single stall.
    * @param shares how many it took. After one for each endpoint, the others have had their time.
    */
-  returnTo(endpoint: Endpoint, shares: number): void {
-    if (shares >= this.count || this.#returnedTo !== endpoint)
-      this.#preferred = this.#all.indexOf(endpoint);
-    this.#returnedTo = endpoint;
+  returnTo(endpoint: Endpoint, shares: number, hasSlowLink: boolean): void {
+    if (shares < this.count && !this.link.isShared) {
+      this.#returns += hasSlowLink && this.#returns === 0 ? 2 : 1;
+      if (this.#returns % RETURNS === 2) return;
+    }
+    this.#preferred = this.#all.indexOf(endpoint);
   }
 
   /** Does nothing if another call has moved on already. */

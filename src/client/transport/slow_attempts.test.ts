@@ -42,12 +42,12 @@ const trickling = (parts: number, then: 'ends' | 'dies'): Serve =>
   });
 
 /** A link that carries a response in so many seconds. Responses that share it take longer. */
-function link(seconds: number): Serve {
+function link(seconds: number, parts = 100): Serve {
   let freeMs = 0;
   return reading((_path, _body, init) => {
-    let left = 100;
+    let left = parts;
     const pull = async (body: ReadableStreamDefaultController) => {
-      freeMs = Math.max(freeMs, performance.now()) + 10 * seconds;
+      freeMs = Math.max(freeMs, performance.now()) + (1_000 * seconds) / parts;
       await sleep(freeMs - performance.now(), init.signal);
       if (--left > 0) return body.enqueue(new Uint8Array(1_000).fill(32));
       body.enqueue(new TextEncoder().encode(JSON.stringify({ header })));
@@ -88,6 +88,13 @@ describe('a slow response', () => {
     await timed(etcd.get('k'));
     servers.become('a', well);
     expect(await timed(etcd.get('k'))).toEqual(['no error', 0]);
+  });
+
+  it('sends the next call to a dead endpoint only once', async () => {
+    const etcd = new Servers({ a: trickling(4, 'ends'), b: reading(stopped) }).open();
+    for (const seconds of [4, 7, 4, 4]) {
+      expect(await timed(etcd.get('k'))).toEqual(['no error', seconds]);
+    }
   });
 
   it('sends no later call to a dead endpoint that has had its share', async () => {
@@ -134,11 +141,20 @@ describe('a slow response', () => {
     expect(servers.asked.filter((it) => it.endsWith('range'))).toHaveLength(3);
   });
 
-  it('lets only one of parallel reads try other endpoints, and the rest follow if it wins', async () => {
+  it("serves parallel reads on the client's own link, and at an endpoint with a faster one", async () => {
     const reads = (etcd: Etcd) => Promise.all(Array.from({ length: 10 }, () => etcd.get('k')));
     expect(await timed(reads(three(link(0.6)).open()))).toEqual(['no error', 6]);
-    const etcd = new Servers({ a: link(2), b: reading(slow(300)) }).open();
-    expect(await timed(reads(etcd))).toEqual(['no error', 3]);
+    expect((await timed(reads(three(link(0.6, 7)).open())))[0]).toBe('no error');
+    for (const seconds of [0, 2]) {
+      const etcd = new Servers({ a: link(2), b: reading(slow(1_000 * seconds + 300)) }).open();
+      expect(await timed(reads(etcd))).toEqual(['no error', 3 + seconds]);
+    }
+  });
+
+  it('is not asked for again once it has arrived', async () => {
+    const servers = new Servers({ a: link(4), b: stopped });
+    await timed(servers.open().get('k'));
+    expect(servers.asked.filter((it) => it.endsWith('range'))).toHaveLength(2);
   });
 
   it('ends with the timeout or the signal of its call', async () => {

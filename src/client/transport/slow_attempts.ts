@@ -30,8 +30,8 @@ export class SlowAttempts<T> {
   readonly #transfers = new Transfers<T>();
   /** Those at which the call has given up an attempt to free a connection. */
   #left: Set<Endpoint> | undefined;
-  /** The endpoint beside whose slow response this call tries the others. */
-  #onTrial: Endpoint | undefined;
+  /** This call tries the other endpoints on behalf of all that share the link. */
+  #hasTrial = false;
   #isOver = false;
 
   /** @param deadlineMs of the whole call */
@@ -47,33 +47,39 @@ export class SlowAttempts<T> {
    */
   readonly attempt: Try<T> = (endpoint, context) =>
     new Promise((resolve, reject) => {
+      // An attempt that has lost may still find its endpoint silent, and ask for a second one.
+      if (this.#isOver) throw deadlineExceeded();
       const hangUp = new HangUp(Infinity, context.signal);
       const startMs = nowMs();
       const shareMs = context.deadlineMs - startMs;
       const { replies } = endpoint.responsiveness;
       const transfers = this.#transfers;
-      const isLast = () =>
-        transfers.rivals + 1 >= this.#endpoints.count || this.#kept.has(endpoint);
-      const count = transfers.begin(shareMs);
+      const endpoints = this.#endpoints;
+      const { link } = endpoints;
+      const isLast = () => transfers.rivals + 1 >= endpoints.count || this.#kept.has(endpoint);
+      const stays = () => isLast() || !this.#beginsTrial(shareMs);
+      const count = transfers.begin(shareMs, link);
       let ahead: Promise<T> | undefined;
+      let hasSlowLink = false;
       const onProgress = (bytes: number): void => {
         endpoint.heard();
-        if (this.#onTrial) this.#onTrial.trialUntilMs = nowMs() + shareMs;
+        if (this.#hasTrial) link.trialUntilMs = nowMs() + shareMs;
         ahead ??= count(sent, bytes);
         if (ahead) hangUp.abort(deadlineExceeded());
       };
       const own = { ...context, deadlineMs: this.#deadlineMs, signal: hangUp.signal, onProgress };
       const sent: Promise<T> = this.#send(endpoint, own).catch((error) =>
-        ahead && isLast() ? ahead : Promise.reject(error),
+        ahead && stays() ? ahead : Promise.reject(error),
       );
       const check = (): void => {
         // The channel reports the end of the whole call, and knows whether it has sent the request.
         if (context.deadlineMs >= this.#deadlineMs - 1) return;
         const leftMs = transfers.heardMs + shareMs - nowMs();
-        if (leftMs > 0 && !this.#isOver && (isLast() || !this.#beginsTrial(endpoint, shareMs))) {
+        if (leftMs > 0 && !this.#isOver && stays()) {
           cancel = platformClock.after(isLast() ? leftMs : CHECK_MS, check);
           return;
         }
+        hasSlowLink = leftMs > 0;
         reject(deadlineExceeded());
         if (!ahead && this.#mayKeep(endpoint, replies)) this.#keep(endpoint, hangUp, sent);
         else hangUp.abort();
@@ -86,9 +92,12 @@ export class SlowAttempts<T> {
       };
       sent.then(ended, ended);
       sent.then((response) => {
-        if (this.#kept.has(endpoint) && !this.#answer)
-          this.#endpoints.returnTo(endpoint, (nowMs() - startMs) / shareMs);
-        if (this.#onTrial && !this.#answer) this.#onTrial.hasLostTrial = this.#onTrial !== endpoint;
+        if (!this.#answer) {
+          endpoints.answeredBy(endpoint);
+          if (this.#kept.has(endpoint))
+            endpoints.returnTo(endpoint, (nowMs() - startMs) / shareMs, hasSlowLink);
+          else if (this.#kept.size > 0) link.isShared = false;
+        }
         resolve(response);
         this.#settle(sent);
       }, reject);
@@ -106,17 +115,15 @@ export class SlowAttempts<T> {
   /** The call is over. A request that stays open would keep a process running. */
   end(): void {
     this.#isOver = true;
-    if (this.#onTrial) this.#onTrial.trialUntilMs = 0;
     for (const hangUp of this.#kept.values()) hangUp.abort();
   }
 
-  /** Parallel trials would fill a slow link. So a call awaits another's, until its last share. */
-  #beginsTrial(endpoint: Endpoint, shareMs: number): boolean {
-    const untilMs = Math.min(endpoint.trialUntilMs, this.#deadlineMs - shareMs);
-    if (!this.#onTrial && !endpoint.hasLostTrial && nowMs() < untilMs) return false;
-    this.#onTrial ??= endpoint;
-    this.#onTrial.trialUntilMs = nowMs() + shareMs;
-    return true;
+  /** Parallel trials would fill a shared link, so there a call awaits the end of another's. */
+  #beginsTrial(shareMs: number): boolean {
+    const { link } = this.#endpoints;
+    this.#hasTrial ||= nowMs() >= link.trialUntilMs;
+    if (this.#hasTrial) link.trialUntilMs = nowMs() + shareMs;
+    return this.#hasTrial || !link.isShared;
   }
 
   #settle(answer: Promise<T>): void {

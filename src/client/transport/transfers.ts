@@ -2,9 +2,20 @@ import { nowMs } from '../limits.ts';
 
 /** A response has this part of its attempt's time to show its speed. */
 const TRIAL_SHARE = 1 / 6;
-/** A second response on the client's own link halves the speed of the first, and is as fast. */
-const SLOWED = 3 / 4;
-const SPREAD = 2;
+/** On the client's own link, second responses take half of the bytes, and the sum stays the same. */
+const BEHIND_SHARE = 1 / 3;
+const SPREAD = 1.25;
+
+/** What arrives for all reads of a client. A single one has too few parts to show a speed. */
+export interface Link {
+  bytes: number;
+  /** Those of responses that are behind another one of their call. */
+  behindBytes: number;
+  /** Such responses have only slowed the others, and no later attempt has won since. */
+  isShared: boolean;
+  /** Until then one call tries further endpoints on behalf of all. */
+  trialUntilMs: number;
+}
 
 /** The responses that arrive for one call. Two on the same link would only delay each other. */
 export class Transfers<T> {
@@ -14,29 +25,37 @@ export class Transfers<T> {
   rivals = 0;
   #ahead: Promise<T> | undefined;
   #aheadBytes = 0;
-  #bytes = 0;
+  /** The time and the link's bytes at the first part. */
   #startMs = 0;
+  #startBytes = 0;
 
   /**
    * An attempt begins.
    * @returns the function that counts a part of its response. That returns the response that is
    * ahead, if this one should leave the link to it.
    */
-  begin(shareMs: number): (response: Promise<T>, bytes: number) => Promise<T> | undefined {
-    let [ownBytes, bytesBefore, firstMs] = [0, 0, 0];
+  begin(shareMs: number, link: Link) {
+    const [before, beginMs] = [{ ...link }, nowMs()];
+    const speed = (link.bytes - this.#startBytes) / (beginMs - this.#startMs);
+    let ownBytes = 0;
     if (this.#ahead) this.rivals++;
-    return (response, bytes) => {
+    return (response: Promise<T>, bytes: number): Promise<T> | undefined => {
       this.heardMs = nowMs();
-      if (this.#bytes === 0) this.#startMs = this.heardMs;
-      if (ownBytes === 0) [bytesBefore, firstMs] = [this.#bytes, this.heardMs];
+      if (!this.#ahead) [this.#startMs, this.#startBytes] = [this.heardMs, link.bytes];
       ownBytes += bytes;
-      this.#bytes += bytes;
+      link.bytes += bytes;
       if (ownBytes > this.#aheadBytes) [this.#ahead, this.#aheadBytes] = [response, ownBytes];
-      const [otherBytes, besideMs] = [this.#bytes - bytesBefore - ownBytes, this.heardMs - firstMs];
-      if (this.#ahead === response || besideMs < TRIAL_SHARE * shareMs) return undefined;
-      const hasSlowed = otherBytes / besideMs < (SLOWED * bytesBefore) / (firstMs - this.#startMs);
-      const isAsFast = ownBytes < SPREAD * otherBytes && otherBytes < SPREAD * ownBytes;
-      return hasSlowed && isAsFast ? this.#ahead : undefined;
+      if (this.#ahead === response) return undefined;
+      link.behindBytes += bytes;
+      const [allBytes, tookMs] = [link.bytes - before.bytes, this.heardMs - beginMs];
+      const gain = allBytes / tookMs / speed;
+      const isWaste =
+        tookMs >= TRIAL_SHARE * shareMs &&
+        gain < SPREAD &&
+        gain > 1 / 2 &&
+        link.behindBytes - before.behindBytes > BEHIND_SHARE * allBytes;
+      link.isShared ||= isWaste;
+      return isWaste ? this.#ahead : undefined;
     };
   }
 
