@@ -179,6 +179,11 @@ export class Node {
     return this.#requests.pendingBytes;
   }
 
+  /** Whether a new proposal would wait for the end of a sync. */
+  get isSyncing(): boolean {
+    return this.#groupCommit.isSyncing;
+  }
+
   get status(): NodeStatus {
     return { raft: this.#raft.status, ...this.#requests.status };
   }

@@ -2,7 +2,7 @@
 export const raceLimits = {
   /** The member looks up so many compared keys ahead of the log. Each may cost a row. */
   keysMax: 16,
-  /** A rival waits for a usual write, also between regions, but not for a stall. */
+  /** A rival waits for a usual write, also between regions, but not for a lost leader. */
   waitMsMax: 500,
   /** Rivals wait outside the line of writes, so they need their own bound on memory. */
   waitingBytesMax: 2 * 1024 * 1024,

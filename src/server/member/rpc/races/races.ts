@@ -77,8 +77,16 @@ export class Races {
       this.#waitingBytes -= bytes;
       proceed(racer, () => this.#decide(racer));
     };
-    const waitMs = Math.min(raceLimits.waitMsMax, (racer.call.context.timeoutMs ?? Infinity) / 2);
-    const cancel = this.#member.environment.setTimer(resume, waitMs);
+    const { environment, node } = this.#member;
+    const timeoutMs = racer.call.context.timeoutMs ?? Infinity;
+    const wait = (ms: number) => environment.setTimer(check, Math.min(raceLimits.waitMsMax, ms));
+    const check = (): void => {
+      const leftMs = racer.startMs + timeoutMs - environment.nowMs();
+      // A proposal would wait for the sync too, and its rows would then delay the winner's reply.
+      if (node.isSyncing && leftMs >= 1) cancel = wait(leftMs);
+      else resume();
+    };
+    let cancel = wait(timeoutMs / 2);
     this.#waitingBytes += bytes;
     rivals.add(resume);
     return true;
