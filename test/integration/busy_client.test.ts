@@ -139,13 +139,29 @@ describe('a busy client keeps its speed', () => {
       await all(4, async () => {
         for (let i = 0; i < 25; i++) {
           const kv = await job.update('totals', add);
-          if (kv && kv.version % 8 === 0) writes.push(writeLater(kv));
+          if (kv) writes.push(writeLater(kv));
         }
       });
       await Promise.all(writes);
       expect(JSON.stringify(slow.calls.slice(callsBefore)).match(/\/kv\/range/g)).toHaveLength(100);
     }),
   );
+
+  it('beside "create if absent" for a key that it deletes', () =>
+    run(boundSite(1), async (slow) => {
+      const [job, other] = [await clientOf(slow), await clientOf(slow)];
+      const polls: Promise<{ succeeded: boolean }>[] = [];
+      const create = () => other.if('totals', 'Version', '==', 0).then(other.put('form')).commit();
+      const poll = setInterval(() => polls.push(create()), 110);
+      const callsBefore = slow.calls.length;
+      await all(4, async () => {
+        for (let i = 0; i < 25; i++)
+          await job.update('totals', (kv) => (add(kv) > 3 ? null : add(kv)));
+      });
+      clearInterval(poll);
+      expect((await Promise.all(polls)).filter((it) => !it.succeeded).length).toBeGreaterThan(10);
+      expect(JSON.stringify(slow.calls.slice(callsBefore)).match(/\/kv\/range/g)).toHaveLength(100);
+    }));
 
   it('near the limit of its key, beside a transaction that never wins', () =>
     run(boundSite(1), async (slow) => {
@@ -173,3 +189,21 @@ describe('a busy client keeps its speed', () => {
       expect(own.filter((ms) => ms > 1_000).length).toBeLessThan(own.length / 10);
     }));
 });
+
+it.each([
+  [400, 1_000],
+  [800, 2_000],
+])('rivals do not delay the reply to a winner whose sync takes %i ms', (syncMs, timeoutMs) =>
+  run({ ...boundSite(1), conditions: { syncMs } }, async (slow) => {
+    const clients = [await clientOf(slow), await clientOf(slow), await clientOf(slow)];
+    await clients[0]?.put('totals', '0');
+    await slow.sleep(5_000);
+    const outcomes = clients.map((etcd) =>
+      etcd.update('totals', add, { timeoutMs }).then(
+        () => 'done',
+        (error) => error.outcome,
+      ),
+    );
+    expect((await Promise.all(outcomes)).sort()).toEqual(['done', 'done', 'none']);
+  }),
+);

@@ -22,6 +22,8 @@ interface Race {
   losses: number;
   firstLostMs: number;
   lostMs: number;
+  /** What the last of them has compared the key with. */
+  expected?: number;
   /** The recent ones at this member, the newest first. */
   wins: readonly Win[];
   /** The key's revision at this member's last win or loss. */
@@ -109,13 +111,18 @@ export class RaceLosers {
 
   #lost(txn: TxnRequest, lossesMin: number): void {
     const nowMs = this.#environment.nowMs();
-    const races = racingOf(txn).flatMap((compare) => {
+    const counted = new Set<Race>();
+    for (const compare of racingOf(txn)) {
       const race = this.#raceOf(mapKey(compare.key));
-      return hasJustRead(race, compare) ? race : [];
-    });
-    for (const race of new Set(races)) {
+      const [expected, isKnown] = [expectedBy(compare), race.wins.length > 0];
+      if (counted.has(race) || (isKnown && !isRecent(race, compare, expected))) continue;
+      counted.add(race);
+      // A caller that repeats its comparison, as "create if absent" does, has not read again.
+      if (race.expected === expected) continue;
+      race.expected = expected;
       const before = lossesOf(race, nowMs);
-      race.losses = Math.max(lossesMin, before + 1);
+      // Without a record of wins, the member cannot tell a stale write. So it awaits a retry.
+      race.losses = isKnown ? Math.max(lossesMin, before + 1) : 1;
       race.lostMs = nowMs;
       if (before === 0) race.firstLostMs = nowMs;
     }
@@ -150,16 +157,17 @@ function racingOf({ compare }: TxnRequest): Compare[] {
     .filter(({ target, rangeEnd }) => target !== CREATE && target !== LEASE && !rangeEnd.length);
 }
 
-/** A gap helps only a caller that has just read the key. In doubt, the member assumes so. */
-function hasJustRead({ wins }: Race, { targetUnion: expected, result }: Compare): boolean {
-  if (wins.length < raceLimits.recentWinsMin) return true;
-  if (expected.case === 'value') {
-    const checksum = crc32c(expected.value);
-    return wins.some((it) => it.checksum === checksum);
-  }
-  const field = expected.case === 'version' ? 'version' : 'modRevision';
-  const [number, isBound] = [Number(expected.value ?? 0), result === Compare_CompareResult.LESS];
-  return wins.some((it) => (isBound ? it[field] < number : it[field] === number));
+/** A revision, a version, or the checksum of a value. */
+function expectedBy({ targetUnion: { value = 0n } }: Compare): number {
+  return typeof value === 'bigint' ? Number(value) : crc32c(value);
+}
+
+/** A gap helps only a caller that has just read the key. */
+function isRecent({ wins }: Race, { targetUnion, result }: Compare, expected: number): boolean {
+  if (targetUnion.case === 'value') return wins.some((it) => it.checksum === expected);
+  const field = targetUnion.case === 'version' ? 'version' : 'modRevision';
+  const isBound = result === Compare_CompareResult.LESS;
+  return wins.some((it) => (isBound ? it[field] < expected : it[field] === expected));
 }
 
 /** The checksum of the value that the transaction has put at the key. */

@@ -103,14 +103,15 @@ describe('a transaction that has lost', () => {
     await expect(race(2, { success })).rejects.toThrow('too large');
   });
 
-  it('makes the winners pause longer from its second loss on, if it asks no advice', async () => {
+  it('makes the winners pause longer with each loss after a new read, if it asks no advice', async () => {
     const gapMs = async () =>
       (await race(member.machine.revision, { attempt: {} })).backoff?.pauseMs;
     await race(2, { attempt: {} });
     expect(await gapMs()).toBe(0);
-    await race(2);
     expect(await gapMs()).toBe(0);
-    await race(3);
+    await Promise.all([race(4), race(4)]);
+    expect(await gapMs()).toBe(0);
+    await race(5);
     expect(await gapMs()).toBe(2 * raceLimits.loserGapMs);
     await race(member.machine.revision);
     expect(await gapMs()).toBe(0);
