@@ -103,10 +103,10 @@ function endpointsOf(line: CommandLine): string[] {
 export function factsOf(environment: Environment, directory = '.', scopes?: Scopes): Facts {
   const real = (path: string) => (existsSync(path) ? realpathSync(path) : resolve(path));
   const folder = real(directory);
-  const isHome = folder === real(environment['HOME'] ?? homedir());
+  const home = real(environment['HOME'] ?? homedir());
   let logins: Logins | undefined;
   return {
-    place: placeAt(folder, isHome),
+    place: placeAt(folder, home),
     logins: () => (logins ??= loginsIn(scopes ?? readProfiles(environment))),
     devs: (folders) => findDevServers(folders, environment),
   };

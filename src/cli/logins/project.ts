@@ -7,7 +7,7 @@ import {
   typedName,
 } from '../../node/common/wrangler_files.ts';
 import { parseConfiguration } from '../../shared/wrangler/read_file.ts';
-import { packagesBeside } from './workspace.ts';
+import { monoreposAround } from './workspace.ts';
 
 /** A folder, and the facts of its git repository. */
 export interface Site {
@@ -20,8 +20,6 @@ export interface Site {
   readonly origin?: string | undefined;
   /** Those of all Workers that git tracks. */
   readonly paths?: () => readonly string[];
-  /** The folders of the package manager's workspace. */
-  readonly packages?: () => readonly string[];
 }
 
 /** The folder of a Worker, and the facts that stay the same when it is moved or cloned. */
@@ -48,6 +46,7 @@ export interface Place extends Site {
   readonly projects: readonly Project[];
   /** Reads the project that another folder has now. */
   readonly projectIn: typeof projectAt;
+  readonly monorepos?: (folder: string) => Iterable<readonly string[]>;
 }
 
 export function isSameFolder(was: Project, is: Project): boolean {
@@ -83,8 +82,13 @@ export function projectAt(folder: string, was?: Project): Project | null {
   return Object.assign(siteAt(folder, was), facts);
 }
 
-export const placeAt = (folder: string, isHome: boolean): Place =>
-  Object.assign(siteAt(folder), { isHome, projects: around(folder), projectIn: projectAt });
+export const placeAt = (folder: string, home: string): Place =>
+  Object.assign(siteAt(folder), {
+    isHome: folder === home,
+    projects: around(folder),
+    projectIn: projectAt,
+    monorepos: (inner: string) => monoreposAround(inner, home),
+  });
 
 function siteAt(folder: string, was?: Project): Site {
   const repository = repositoryOf(folder);
@@ -95,7 +99,6 @@ function siteAt(folder: string, was?: Project): Site {
     folder,
     repository,
     paths: () => ask(LIST_FILES).split('\0').map(dirname),
-    packages: () => packagesBeside(folder),
     get firstCommit() {
       if (was?.firstCommit && ask(`cat-file -t ${was.firstCommit}`)) return was.firstCommit;
       const isWhole = ask('rev-parse --is-shallow-repository') === 'false';

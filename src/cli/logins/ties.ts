@@ -76,11 +76,19 @@ export function isTied(place: Place, login: Login): boolean {
   const isBound = (it: Project | null) =>
     it !== null && isOwn(it, login) && (binds(home, it) || binds(it, home));
   if (isBound(place.projectIn(join(dirname(home.folder), basename(project.folder))))) return true;
-  // A third Worker with one of their names would leave open which two belong together.
-  const pair = (home.packages?.() ?? [])
-    .flatMap((folder) => place.projectIn(folder) ?? [])
-    .filter(({ worker }) => worker === home.worker || worker === project.worker);
-  return pair.length === 2 && pair.some(isBound);
+  if (!binds(home, project) && !binds(project, home)) return false;
+  const { monorepos = () => [] } = place;
+  for (const folders of monorepos(home.folder)) {
+    const [other, third] = folders
+      .flatMap((folder) => (folder !== home.folder && place.projectIn(folder)) || [])
+      .filter(({ worker }) => worker === home.worker || worker === project.worker);
+    if (other === undefined) continue;
+    // A third Worker with one of their names would leave open which two belong together.
+    if (third || !isBound(other)) return false;
+    for (const its of monorepos(other.folder)) if (its.includes(home.folder)) return true;
+    return false;
+  }
+  return false;
 }
 
 /** Whether the folder may mean this login, although it must not use it without a tie. */

@@ -1,9 +1,30 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
+import { dirname, join, sep } from 'node:path';
+
+/** A monorepo's root is at most so far above its Workers. A larger tree takes too long to search. */
+const LEVELS_MAX = 3;
+const FOLDERS_MAX = 5_000;
+
+/**
+ * The folders of each monorepo without git that this one may be in, the smallest first. A workspace
+ * names them. The user's home contains most projects, so it is no monorepo.
+ */
+export function* monoreposAround(folder: string, home: string): Generator<readonly string[]> {
+  const packages = packagesBeside(folder);
+  if (packages.length > 0) return yield packages;
+  for (let root = dirname(folder), level = 0; level < LEVELS_MAX; level++, root = dirname(root)) {
+    if (root === dirname(root) || (home + sep).startsWith(root + sep)) return;
+    const folders = [root];
+    for (const each of folders) {
+      for (const inner of foldersAt(each, ['*'])) if (folders.push(inner) > FOLDERS_MAX) return;
+    }
+    yield folders;
+  }
+}
 
 /** The packages of the nearest workspace that lists this folder, or none. */
-export function packagesBeside(folder: string, root = dirname(folder)): string[] {
+function packagesBeside(folder: string, root = dirname(folder)): string[] {
   const patterns = patternsIn(root);
   const expand = (pattern: string) => foldersAt(root, pattern.split('/'));
   const excluded = patterns.flatMap((it) => (it.startsWith('!') ? expand(it.slice(1)) : []));
