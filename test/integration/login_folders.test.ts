@@ -88,7 +88,9 @@ it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
   ['workspace a, login a/apps/web A', { 'a/packages/db': 'A' }],
   ['apart a, echo {} > a/package.json, login a/packages/db A', { 'a/apps/web': 'A' }],
   ['apart a, login a/packages/db A, mv a b', { 'b/apps/web': 'A' }],
-  ['apart a, mv a/apps/web a, login a/web A', { 'a/packages/db': 'A' }],
+  ['apart a, mv a/apps/web a, login a/web A', { 'a/packages/db': 'refuses: A' }],
+  ['apart a, store b, login b B, login a/packages/db A', { 'a/apps/web': 'refuses: A,B' }],
+  ['apart a, store a/packages/db/dist, login a/packages/db A', { 'a/apps/web': 'A' }],
   [
     'apart c/a, apart c/b, login c/a/packages/db A',
     { 'c/a/apps/web': 'A', 'c/b/apps/web': 'refuses: A' },

@@ -14,6 +14,7 @@ import {
   mayBeBound,
   mayBeOf,
   nameOf,
+  ofBoundStore,
 } from './ties.ts';
 
 /** The one rule for the deployment that a command reaches. It reads nothing but its arguments. */
@@ -118,7 +119,7 @@ function candidatesOf(logins: readonly Login[], { place, logins: all }: Facts): 
   // A Worker without members may use any cluster, so etcd's default would be a guess too.
   const mayBeMeant = (it: Login) =>
     !home.hasMembers || mayBeAppOf(home, it) || place.projects.some((each) => mayBeOf(each, it));
-  return { usable, rivals: logins.filter(mayBeMeant) };
+  return { usable: ofBoundStore(home, logins, place), rivals: logins.filter(mayBeMeant) };
 }
 
 /** The last login of this repository or folder if it is common, although another may be current. */

@@ -7,7 +7,7 @@ import {
   typedName,
 } from '../../node/common/wrangler_files.ts';
 import { parseConfiguration } from '../../shared/wrangler/read_file.ts';
-import { monoreposAround } from './workspace.ts';
+import { findAround, packagesBeside } from './workspace.ts';
 
 /** A folder, and the facts of its git repository. */
 export interface Site {
@@ -20,6 +20,8 @@ export interface Site {
   readonly origin?: string | undefined;
   /** Those of all Workers that git tracks. */
   readonly paths?: () => readonly string[];
+  /** The folders of the package manager's workspace. */
+  readonly packages?: () => readonly string[];
 }
 
 /** The folder of a Worker, and the facts that stay the same when it is moved or cloned. */
@@ -46,7 +48,8 @@ export interface Place extends Site {
   readonly projects: readonly Project[];
   /** Reads the project that another folder has now. */
   readonly projectIn: typeof projectAt;
-  readonly monorepos?: (folder: string) => Iterable<readonly string[]>;
+  /** The Workers with members in the smallest tree around a folder that has any. */
+  readonly storesAround?: (folder: string) => readonly Project[];
 }
 
 export function isSameFolder(was: Project, is: Project): boolean {
@@ -87,8 +90,13 @@ export const placeAt = (folder: string, home: string): Place =>
     isHome: folder === home,
     projects: around(folder),
     projectIn: projectAt,
-    monorepos: (inner: string) => monoreposAround(inner, home),
+    storesAround: (inner: string) => findAround(inner, home, storeAt),
   });
+
+function storeAt(folder: string): Project | null {
+  const project = projectAt(folder);
+  return project?.hasMembers ? project : null;
+}
 
 function siteAt(folder: string, was?: Project): Site {
   const repository = repositoryOf(folder);
@@ -99,6 +107,7 @@ function siteAt(folder: string, was?: Project): Site {
     folder,
     repository,
     paths: () => ask(LIST_FILES).split('\0').map(dirname),
+    packages: () => packagesBeside(folder),
     get firstCommit() {
       if (was?.firstCommit && ask(`cat-file -t ${was.firstCommit}`)) return was.firstCommit;
       const isWhole = ask('rev-parse --is-shallow-repository') === 'false';

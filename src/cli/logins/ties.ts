@@ -76,19 +76,20 @@ export function isTied(place: Place, login: Login): boolean {
   const isBound = (it: Project | null) =>
     it !== null && isOwn(it, login) && (binds(home, it) || binds(it, home));
   if (isBound(place.projectIn(join(dirname(home.folder), basename(project.folder))))) return true;
-  if (!binds(home, project) && !binds(project, home)) return false;
-  const { monorepos = () => [] } = place;
-  for (const folders of monorepos(home.folder)) {
-    const [other, third] = folders
-      .flatMap((folder) => (folder !== home.folder && place.projectIn(folder)) || [])
-      .filter(({ worker }) => worker === home.worker || worker === project.worker);
-    if (other === undefined) continue;
-    // A third Worker with one of their names would leave open which two belong together.
-    if (third || !isBound(other)) return false;
-    for (const its of monorepos(other.folder)) if (its.includes(home.folder)) return true;
-    return false;
-  }
-  return false;
+  // A third Worker with one of their names would leave open which two belong together.
+  const pair = (home.packages?.() ?? [])
+    .flatMap((folder) => place.projectIn(folder) ?? [])
+    .filter(({ worker }) => worker === home.worker || worker === project.worker);
+  return pair.length === 2 && pair.some(isBound);
+}
+
+/** With neither git nor a workspace: the logins of the only store around, if the app binds it. */
+export function ofBoundStore(app: Project, logins: readonly Login[], place: Place): Login[] {
+  const isLoose = (it: Project) => it.repository === null && !it.packages?.().length;
+  if (app.hasMembers || !isLoose(app)) return [];
+  const bound = logins.filter((it) => mayBeBound(place, it));
+  const [store, second] = (bound.length > 0 && place.storesAround?.(app.folder)) || [];
+  return store && !second && isLoose(store) ? bound.filter((it) => isOwn(store, it)) : [];
 }
 
 /** Whether the folder may mean this login, although it must not use it without a tie. */

@@ -7,24 +7,30 @@ const LEVELS_MAX = 3;
 const FOLDERS_MAX = 5_000;
 
 /**
- * The folders of each monorepo without git that this one may be in, the smallest first. A workspace
- * names them. The user's home contains most projects, so it is no monorepo.
+ * Searches ever larger trees around the folder until one has a match, but not inside a match.
+ * @param home contains most projects, so it is no monorepo
  */
-export function* monoreposAround(folder: string, home: string): Generator<readonly string[]> {
-  const packages = packagesBeside(folder);
-  if (packages.length > 0) return yield packages;
-  for (let root = dirname(folder), level = 0; level < LEVELS_MAX; level++, root = dirname(root)) {
-    if (root === dirname(root) || (home + sep).startsWith(root + sep)) return;
-    const folders = [root];
-    for (const each of folders) {
-      for (const inner of foldersAt(each, ['*'])) if (folders.push(inner) > FOLDERS_MAX) return;
-    }
-    yield folders;
+export function findAround<T>(folder: string, home: string, match: (at: string) => T | null): T[] {
+  const found: T[] = [];
+  let left = FOLDERS_MAX;
+  const search = (at: string, searched?: string): void => {
+    if (at === searched || --left < 0) return;
+    const it = match(at);
+    if (it) found.push(it);
+    else for (const inner of foldersAt(at, ['*'])) search(inner, searched);
+  };
+  search(folder);
+  for (let at = folder, level = 0; level < LEVELS_MAX && found.length === 0; level++) {
+    const root = dirname(at);
+    if (root === dirname(root) || (home + sep).startsWith(root + sep)) break;
+    search(root, at);
+    at = root;
   }
+  return left < 0 ? [] : found;
 }
 
 /** The packages of the nearest workspace that lists this folder, or none. */
-function packagesBeside(folder: string, root = dirname(folder)): string[] {
+export function packagesBeside(folder: string, root = dirname(folder)): string[] {
   const patterns = patternsIn(root);
   const expand = (pattern: string) => foldersAt(root, pattern.split('/'));
   const excluded = patterns.flatMap((it) => (it.startsWith('!') ? expand(it.slice(1)) : []));
