@@ -22,14 +22,13 @@ const SILENT_MS = 1_500;
  */
 const LEADER_SEARCH_PAUSE_MS = 30_000;
 
-/** If the other endpoints have failed their chance, they get the next after so many slow calls. */
-const RETURNS = 16;
-
 /** An endpoint, and whether it responds. */
 export class Endpoint {
   readonly channel: Channel;
   /** The attempts that stay open here although their calls have moved on. */
   slowAttempts = 0;
+  /** It has lost to the head start of a slow endpoint, and no attempt has failed here since. */
+  mayBeFaster = false;
   /** Until then the client assumes that the server still knows no idempotency keys. */
   keylessUntilMs = 0;
   responsiveness = new Responsiveness(nowMs, wallClock.setTimer);
@@ -96,9 +95,6 @@ function isAnswer(error: unknown): boolean {
 export class Endpoints {
   readonly #all: readonly Endpoint[];
   #preferred = 0;
-  #answeredBy: Endpoint | undefined;
-  /** How often that endpoint has won by its head start, since another one last answered. */
-  #returns = 0;
   /**
    * How often the client moved on to find the leader. The leader may not be among the endpoints, so
    * the number of moves is limited.
@@ -176,26 +172,23 @@ export class Endpoints {
   /** Moves on from an endpoint that has failed. */
   leave(endpoint: Endpoint): void {
     this.#next(endpoint);
+    endpoint.mayBeFaster = false;
     this.#moves = 0;
     this.#searchPausedUntilMs = nowMs() + LEADER_SEARCH_PAUSE_MS;
   }
 
-  /** The endpoint has answered a call that may run twice. */
-  answeredBy(endpoint: Endpoint): void {
-    if (this.#answeredBy !== endpoint) this.#returns = 0;
-    this.#answeredBy = endpoint;
+  /**
+   * An endpoint that the client has left has responded after all, and before the next one. That one
+   * may be dead or faster. The rest of its attempt tells, so the client returns until then.
+   */
+  returnTo(endpoint: Endpoint): void {
+    const next = this.#all[this.#preferred];
+    if (!next || next === endpoint || next.mayBeFaster) return;
+    next.mayBeFaster = true;
+    this.prefer(endpoint);
   }
 
-  /**
-   * An endpoint that the client has left has responded after all, and before the next one. It may
-   * owe that to its head start, so the next one gets a chance unless this was a single stall.
-   * @param shares how many it took. After one for each endpoint, the others have had their time.
-   */
-  returnTo(endpoint: Endpoint, shares: number, hasSlowLink: boolean): void {
-    if (shares < this.count && !this.link.isShared) {
-      this.#returns += hasSlowLink && this.#returns === 0 ? 2 : 1;
-      if (this.#returns % RETURNS === 2) return;
-    }
+  prefer(endpoint: Endpoint): void {
     this.#preferred = this.#all.indexOf(endpoint);
   }
 

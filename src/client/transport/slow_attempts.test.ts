@@ -90,9 +90,9 @@ describe('a slow response', () => {
     expect(await timed(etcd.get('k'))).toEqual(['no error', 0]);
   });
 
-  it('sends the next call to a dead endpoint only once', async () => {
+  it('sends no later call to a dead endpoint whose share has outlasted the call', async () => {
     const etcd = new Servers({ a: trickling(4, 'ends'), b: reading(stopped) }).open();
-    for (const seconds of [4, 7, 4, 4]) {
+    for (const seconds of [4, 4, 4, 4]) {
       expect(await timed(etcd.get('k'))).toEqual(['no error', seconds]);
     }
   });
@@ -178,7 +178,7 @@ describe('a read leaves an endpoint', () => {
   it.each([
     ['whose response would outlast the timeout', trickling(20, 'ends'), [3, 0, 0]],
     ['whose response arrives slowly', trickling(6, 'ends'), [3, 0, 0]],
-    ['that has won twice by its head start', reading(slow(3_200)), [3, 3, 0]],
+    ['that has won by its head start', reading(slow(3_200)), [3, 0, 0]],
   ])('%s', async (_, a, times) => {
     const etcd = new Servers({ a, b: reading(slow(300)) }).open();
     for (const seconds of times) expect(await timed(etcd.get('k'))).toEqual(['no error', seconds]);
@@ -196,6 +196,30 @@ describe('a read leaves an endpoint', () => {
   it('that dies in the middle of the response', async () => {
     const etcd = new Servers({ a: trickling(3, 'dies'), b: well }).open();
     expect(await timed(etcd.get('k'))).toEqual(['no error', 3]);
+  });
+
+  it('that dies late in the response, for one that is just as fast', async () => {
+    const halts = link(2);
+    const a: Serve = async (path, body, init) => {
+      const response = await halts(path, body, init);
+      if (!(response instanceof Response)) return response;
+      let left = 90;
+      const transform = async (part: Uint8Array, out: TransformStreamDefaultController) =>
+        left-- > 0 ? out.enqueue(part) : await hang(init);
+      return new Response(response.body?.pipeThrough(new TransformStream({ transform })));
+    };
+    const etcd = new Servers({ a, b: link(2.8) }).open();
+    expect(await timed(etcd.get('k'))).toEqual(['no error', 5]);
+  });
+
+  it('at once beside other reads, although its own link was slow a minute ago', async () => {
+    const own = link(5);
+    const servers = new Servers({ a: own, b: own });
+    const etcd = servers.open();
+    await timed(etcd.get('k'));
+    servers.become('a', link(20));
+    servers.become('b', reading(slow(2_000)));
+    expect(await timed(Promise.all([etcd.get('k'), etcd.get('k')]))).toEqual(['no error', 5]);
   });
 
   it('for one that has a link of its own, although that is not much faster', async () => {

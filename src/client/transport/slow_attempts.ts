@@ -32,6 +32,8 @@ export class SlowAttempts<T> {
   #left: Set<Endpoint> | undefined;
   /** This call tries the other endpoints on behalf of all that share the link. */
   #hasTrial = false;
+  /** An attempt has left the link to the response that is ahead, and awaits that. */
+  #awaitsFirst = false;
   #isOver = false;
 
   /** @param deadlineMs of the whole call */
@@ -39,6 +41,8 @@ export class SlowAttempts<T> {
     this.#send = send;
     this.#deadlineMs = deadlineMs;
     this.#endpoints = endpoints;
+    // The link may have changed since the last trial.
+    if (nowMs() >= endpoints.link.trialUntilMs) endpoints.link.isShared = false;
   }
 
   /**
@@ -48,10 +52,9 @@ export class SlowAttempts<T> {
   readonly attempt: Try<T> = (endpoint, context) =>
     new Promise((resolve, reject) => {
       // An attempt that has lost may still find its endpoint silent, and ask for a second one.
-      if (this.#isOver) throw deadlineExceeded();
+      if (this.#isOver || this.#awaitsFirst) throw deadlineExceeded();
       const hangUp = new HangUp(Infinity, context.signal);
-      const startMs = nowMs();
-      const shareMs = context.deadlineMs - startMs;
+      const shareMs = context.deadlineMs - nowMs();
       const { replies } = endpoint.responsiveness;
       const transfers = this.#transfers;
       const endpoints = this.#endpoints;
@@ -60,7 +63,11 @@ export class SlowAttempts<T> {
       const stays = () => isLast() || !this.#beginsTrial(shareMs);
       const count = transfers.begin(shareMs, link);
       let ahead: Promise<T> | undefined;
-      let hasSlowLink = false;
+      let isCurrent = true;
+      const fail = (error: unknown): void => {
+        if (isCurrent) this.#awaitsFirst = endpoint.mayBeFaster = isCurrent = false;
+        reject(error);
+      };
       const onProgress = (bytes: number): void => {
         endpoint.heard();
         if (this.#hasTrial) link.trialUntilMs = nowMs() + shareMs;
@@ -68,9 +75,11 @@ export class SlowAttempts<T> {
         if (ahead) hangUp.abort(deadlineExceeded());
       };
       const own = { ...context, deadlineMs: this.#deadlineMs, signal: hangUp.signal, onProgress };
-      const sent: Promise<T> = this.#send(endpoint, own).catch((error) =>
-        ahead && stays() ? ahead : Promise.reject(error),
-      );
+      const sent: Promise<T> = this.#send(endpoint, own).catch((error) => {
+        if (!ahead || !stays()) throw error;
+        this.#awaitsFirst = isCurrent;
+        return ahead;
+      });
       const check = (): void => {
         // The channel reports the end of the whole call, and knows whether it has sent the request.
         if (context.deadlineMs >= this.#deadlineMs - 1) return;
@@ -79,8 +88,7 @@ export class SlowAttempts<T> {
           cancel = platformClock.after(isLast() ? leftMs : CHECK_MS, check);
           return;
         }
-        hasSlowLink = leftMs > 0;
-        reject(deadlineExceeded());
+        fail(deadlineExceeded());
         if (!ahead && this.#mayKeep(endpoint, replies)) this.#keep(endpoint, hangUp, sent);
         else hangUp.abort();
       };
@@ -92,15 +100,10 @@ export class SlowAttempts<T> {
       };
       sent.then(ended, ended);
       sent.then((response) => {
-        if (!this.#answer) {
-          endpoints.answeredBy(endpoint);
-          if (this.#kept.has(endpoint))
-            endpoints.returnTo(endpoint, (nowMs() - startMs) / shareMs, hasSlowLink);
-          else if (this.#kept.size > 0) link.isShared = false;
-        }
+        if (!ahead) this.#noteSpeed(endpoint);
         resolve(response);
         this.#settle(sent);
-      }, reject);
+      }, fail);
     });
 
   /** Makes a further attempt unless the call has its answer. An earlier one may still win. */
@@ -124,6 +127,15 @@ export class SlowAttempts<T> {
     this.#hasTrial ||= nowMs() >= link.trialUntilMs;
     if (this.#hasTrial) link.trialUntilMs = nowMs() + shareMs;
     return this.#hasTrial || !link.isShared;
+  }
+
+  /** The endpoint has responded, perhaps after the call has had its answer. */
+  #noteSpeed(endpoint: Endpoint): void {
+    const endpoints = this.#endpoints;
+    if (this.#answer) {
+      if (endpoint.mayBeFaster) endpoints.prefer(endpoint);
+    } else if (this.#kept.has(endpoint)) endpoints.returnTo(endpoint);
+    else if (this.#kept.size > 0) endpoints.link.isShared = false;
   }
 
   #settle(answer: Promise<T>): void {

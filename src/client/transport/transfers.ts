@@ -2,9 +2,13 @@ import { nowMs } from '../limits.ts';
 
 /** A response has this part of its attempt's time to show its speed. */
 const TRIAL_SHARE = 1 / 6;
-/** On the client's own link, second responses take half of the bytes, and the sum stays the same. */
-const BEHIND_SHARE = 1 / 3;
-const SPREAD = 1.25;
+/**
+ * On the client's own link, second responses take about half of the bytes, and the speed of all
+ * stays about the same. If they take more, the first ones have stopped.
+ */
+const HALF_SPREAD = 1 / 6;
+const GAIN_MIN = 0.5;
+const GAIN_MAX = 1.25;
 
 /** What arrives for all reads of a client. A single one has too few parts to show a speed. */
 export interface Link {
@@ -51,9 +55,9 @@ export class Transfers<T> {
       const gain = allBytes / tookMs / speed;
       const isWaste =
         tookMs >= TRIAL_SHARE * shareMs &&
-        gain < SPREAD &&
-        gain > 1 / 2 &&
-        link.behindBytes - before.behindBytes > BEHIND_SHARE * allBytes;
+        gain < GAIN_MAX &&
+        gain > GAIN_MIN &&
+        Math.abs((link.behindBytes - before.behindBytes) / allBytes - 1 / 2) < HALF_SPREAD;
       link.isShared ||= isWaste;
       return isWaste ? this.#ahead : undefined;
     };
