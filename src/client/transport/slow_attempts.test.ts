@@ -198,6 +198,11 @@ describe('a read leaves an endpoint', () => {
     expect(await timed(etcd.get('k'))).toEqual(['no error', 3]);
   });
 
+  it('for one that was catching up, even if the next read follows at once', async () => {
+    const etcd = new Servers({ a: link(5), b: link(2.5) }).open();
+    expect(await timed(etcd.get('k').then(() => etcd.get('k')))).toEqual(['no error', 8]);
+  });
+
   it('that dies late in the response, for one that is just as fast', async () => {
     const halts = link(2);
     const a: Serve = async (path, body, init) => {

@@ -134,8 +134,9 @@ export class SlowAttempts<T> {
     const endpoints = this.#endpoints;
     if (this.#answer) {
       if (endpoint.mayBeFaster) endpoints.prefer(endpoint);
-    } else if (this.#kept.has(endpoint)) endpoints.returnTo(endpoint);
-    else if (this.#kept.size > 0) endpoints.link.isShared = false;
+    } else if (this.#kept.has(endpoint)) {
+      if (!this.#transfers.isCatchingUp) endpoints.returnTo(endpoint);
+    } else if (this.#kept.size > 0) endpoints.link.isShared = false;
   }
 
   #settle(answer: Promise<T>): void {

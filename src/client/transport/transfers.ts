@@ -2,15 +2,11 @@ import { nowMs } from '../limits.ts';
 
 /** A response has this part of its attempt's time to show its speed. */
 const TRIAL_SHARE = 1 / 6;
-/**
- * On the client's own link, second responses take about half of the bytes, and the speed of all
- * stays about the same. If they take more, the first ones have stopped.
- */
+/** Second responses on the client's own link halve the speed of the first, and take the rest. */
+const SLOWED = 3 / 4;
 const HALF_SPREAD = 1 / 6;
-const GAIN_MIN = 0.5;
-const GAIN_MAX = 1.25;
 
-/** What arrives for all reads of a client. A single one has too few parts to show a speed. */
+/** What arrives for all reads of a client. A single one has too few parts to show their shares. */
 export interface Link {
   bytes: number;
   /** Those of responses that are behind another one of their call. */
@@ -27,6 +23,8 @@ export class Transfers<T> {
   heardMs = -Infinity;
   /** The attempts that have begun beside the response that is ahead. */
   rivals = 0;
+  /** A later response arrives faster than the one that is ahead did. */
+  isCatchingUp = false;
   #ahead: Promise<T> | undefined;
   #aheadBytes = 0;
   /** The time and the link's bytes at the first part. */
@@ -39,25 +37,30 @@ export class Transfers<T> {
    * ahead, if this one should leave the link to it.
    */
   begin(shareMs: number, link: Link) {
-    const [before, beginMs] = [{ ...link }, nowMs()];
-    const speed = (link.bytes - this.#startBytes) / (beginMs - this.#startMs);
+    const mark = () => [{ ...link }, this.#aheadBytes, nowMs()] as const;
+    let [before, aheadBefore, beginMs] = mark();
     let ownBytes = 0;
     if (this.#ahead) this.rivals++;
     return (response: Promise<T>, bytes: number): Promise<T> | undefined => {
       this.heardMs = nowMs();
       if (!this.#ahead) [this.#startMs, this.#startBytes] = [this.heardMs, link.bytes];
+      // The measurement begins with the first part of any second response.
+      if (link.behindBytes === before.behindBytes) [before, aheadBefore, beginMs] = mark();
       ownBytes += bytes;
       link.bytes += bytes;
       if (ownBytes > this.#aheadBytes) [this.#ahead, this.#aheadBytes] = [response, ownBytes];
       if (this.#ahead === response) return undefined;
       link.behindBytes += bytes;
       const [allBytes, tookMs] = [link.bytes - before.bytes, this.heardMs - beginMs];
-      const gain = allBytes / tookMs / speed;
+      const behindBytes = link.behindBytes - before.behindBytes;
+      const scale = tookMs / (beginMs - this.#startMs);
+      this.isCatchingUp = aheadBefore > 0 && SLOWED * (ownBytes - bytes) > scale * aheadBefore;
+      // All responses seem slowed if some have ended. Half a part is still on its way.
       const isWaste =
         tookMs >= TRIAL_SHARE * shareMs &&
-        gain < GAIN_MAX &&
-        gain > GAIN_MIN &&
-        Math.abs((link.behindBytes - before.behindBytes) / allBytes - 1 / 2) < HALF_SPREAD;
+        this.#aheadBytes - aheadBefore < SLOWED * scale * aheadBefore &&
+        allBytes - behindBytes + bytes / 2 < SLOWED * scale * (before.bytes - this.#startBytes) &&
+        Math.abs(behindBytes / allBytes - 1 / 2) < HALF_SPREAD;
       link.isShared ||= isWaste;
       return isWaste ? this.#ahead : undefined;
     };
