@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, sep } from 'node:path';
 
-/** A monorepo's root is at most so far above its Workers. A larger tree takes too long to search. */
+/** A monorepo's root is at most so far above its Workers. A larger tree is slow to search. */
 const LEVELS_MAX = 3;
 const FOLDERS_MAX = 5_000;
 

@@ -169,6 +169,19 @@ describe('a transaction in the log', () => {
     expect(proposals()).toBe(2);
   });
 
+  it('holds up a rival while the storage syncs, but not beyond its timeout', async () => {
+    stall();
+    member.fakeNode.groupCommit.isSyncing = true;
+    for (const timeoutMs of [null, null, 1_200]) race(3, {}, { timeoutMs }).catch(String);
+    await member.pass(1_100);
+    expect(proposals()).toBe(1);
+    await member.pass(100);
+    expect(proposals()).toBe(2);
+    member.fakeNode.groupCommit.isSyncing = false;
+    await member.pass(raceLimits.waitMsMax);
+    expect(proposals()).toBe(3);
+  });
+
   it('holds up a bounded size of rivals, for a bounded time', async () => {
     stall();
     const success = [ops.put('a', 'v'.repeat(raceLimits.waitingBytesMax / 4))];
