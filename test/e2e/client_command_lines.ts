@@ -203,7 +203,7 @@ export const SAME: readonly Line[] = [
   ['auth enable'],
   ['--user root:pw get a'],
   ['--user root --password pw put a 1'],
-  ['get a --user=root:pw --command-timeout 4s --dial-timeout 1s'],
+  ['get a --user=root:pw --command-timeout 30s --dial-timeout 20s'],
   ['auth disable --user root:pw'],
   ['auth disable'],
   ['auth disable -w json'],
