@@ -6,7 +6,7 @@ const TRIAL_SHARE = 1 / 6;
 const SLOWED = 3 / 4;
 const HALF_SPREAD = 1 / 6;
 
-/** What arrives for all reads of a client. A single one has too few parts to show their shares. */
+/** The client counts the bytes of all its reads, because a single one has too few parts. */
 export interface Link {
   bytes: number;
   /** Those of responses that are behind another one of their call. */

@@ -22,7 +22,7 @@ interface Race {
   losses: number;
   firstLostMs: number;
   lostMs: number;
-  /** What the last of them has compared the key with. */
+  /** The last loser has compared the key with this revision, version or checksum. */
   expected?: number;
   /** The recent ones at this member, the newest first. */
   wins: readonly Win[];
