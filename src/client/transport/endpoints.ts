@@ -61,10 +61,9 @@ export class Endpoint {
     }
   }
 
-  /** A part of a response has arrived. */
+  /** A part of a response has arrived. It answers no probe, so calls still leave a full link. */
   heard(): void {
     this.#silentSinceMs = nowMs();
-    this.responsiveness.heard();
   }
 
   /** Registers a long-running call. @returns the function for its end */
@@ -101,7 +100,13 @@ export class Endpoints {
    */
   #moves = 0;
   #searchPausedUntilMs = 0;
-  readonly link: Link = { bytes: 0, behindBytes: 0, isShared: false, trialUntilMs: 0 };
+  readonly link: Link = {
+    bytes: 0,
+    behindBytes: 0,
+    isShared: false,
+    overtakenMs: 0,
+    trialUntilMs: 0,
+  };
   readonly hedges = new Hedges();
 
   constructor(channels: readonly Channel[]) {

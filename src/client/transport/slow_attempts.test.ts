@@ -57,6 +57,12 @@ function link(seconds: number, parts = 100): Serve {
   });
 }
 
+/** A link on which a probe waits behind the responses. */
+function fullLink(seconds: number, parts?: number): Serve {
+  const serve = link(seconds, parts);
+  return (path, ...rest) => (path === '/v3/kv/range' ? serve : slow(2_000, serve))(path, ...rest);
+}
+
 /** The result of a call, and its time in whole seconds. */
 async function timed(call: PromiseLike<unknown>): Promise<[unknown, number]> {
   const startMs = performance.now();
@@ -151,6 +157,12 @@ describe('a slow response', () => {
     }
   });
 
+  it('answers a crowd whose responses hold up the probes, if no other endpoint does', async () => {
+    const etcd = new Servers({ a: fullLink(1), b: stopped }).open();
+    const reads = Array.from({ length: 6 }, () => etcd.get('k'));
+    expect((await timed(Promise.all(reads)))[0]).toBe('no error');
+  });
+
   it('is not asked for again once it has arrived', async () => {
     const servers = new Servers({ a: link(4), b: stopped });
     await timed(servers.open().get('k'));
@@ -191,6 +203,31 @@ describe('a read leaves an endpoint', () => {
     const etcd = new Servers({ a: link(12), b: link(12), c: link(1.5) }).open({ timeoutMs });
     expect(await timed(etcd.get('k'))).toEqual(['no error', seconds]);
     expect(await timed(etcd.get('k'))).toEqual(['no error', 1]);
+  });
+
+  it('before the end of its share, if the response holds up a probe', async () => {
+    const etcd = new Servers({ a: fullLink(12, 6), b: well }).open();
+    expect(await timed(etcd.get('k'))).toEqual(['no error', 2]);
+  });
+
+  it('and asks the next one only once, although both a probe and its share say so', async () => {
+    const servers = new Servers({ a: fullLink(12, 6), b: link(2) });
+    expect(await timed(servers.open().get('k'))).toEqual(['no error', 4]);
+    expect(servers.asked.filter((it) => it.endsWith('range'))).toHaveLength(2);
+  });
+
+  it('for a faster one, however few parts have shown the speed of the first', async () => {
+    const late: unknown[] = [];
+    for (const count of [2, 3, 6]) {
+      for (let seconds = 9; seconds <= 18; seconds += 0.5) {
+        const b = reading(slow(1_000, link(1.4 / count, 6)));
+        const etcd = new Servers({ a: fullLink(seconds / count, 6), b }).open();
+        const read = (_: unknown, i: number) => sleep(300 * i).then(() => etcd.get('k'));
+        const [result, took] = await timed(Promise.all(Array.from({ length: count }, read)));
+        if (result !== 'no error' || took > 5) late.push([count, seconds, took]);
+      }
+    }
+    expect(late).toEqual([]);
   });
 
   it('that dies in the middle of the response', async () => {

@@ -7,7 +7,8 @@ import { Transfers } from './transfers.ts';
 
 /**
  * How many attempts may stay open at an endpoint that shows no sign of life. A request of a Worker
- * has six connections, and two dead endpoints must leave some for the third.
+ * has six connections, and two dead endpoints must leave some for the third. A response that has
+ * begun takes none of them.
  */
 const KEPT_MAX = 2;
 
@@ -26,6 +27,8 @@ export class SlowAttempts<T> {
   readonly #send: Try<T>;
   readonly #deadlineMs: number;
   readonly #kept = new Map<Endpoint, HangUp>();
+  /** The attempts that still have their share. */
+  readonly #current = new Map<Endpoint, Promise<T>>();
   readonly #endpoints: Endpoints;
   readonly #transfers = new Transfers<T>();
   /** Those at which the call has given up an attempt to free a connection. */
@@ -45,11 +48,19 @@ export class SlowAttempts<T> {
     if (nowMs() >= endpoints.link.trialUntilMs) endpoints.link.isShared = false;
   }
 
+  /** While a response arrives, a second request to an endpoint would only slow the first there. */
+  readonly attempt: Try<T> = (endpoint, context) => {
+    const isArriving = nowMs() - this.#transfers.heardMs < context.deadlineMs - nowMs();
+    const attempt = (isArriving && this.#current.get(endpoint)) || this.#begin(endpoint, context);
+    this.#current.set(endpoint, attempt);
+    return attempt.finally(() => this.#current.delete(endpoint));
+  };
+
   /**
    * Times out at the end of the share, even while its response arrives, because the next endpoint
    * may have a faster link. Once none had, the share begins anew with each part of a response.
    */
-  readonly attempt: Try<T> = (endpoint, context) =>
+  readonly #begin: Try<T> = (endpoint, context) =>
     new Promise((resolve, reject) => {
       // An attempt that has lost may still find its endpoint silent, and ask for a second one.
       if (this.#isOver || this.#awaitsFirst) throw deadlineExceeded();
@@ -64,11 +75,13 @@ export class SlowAttempts<T> {
       const count = transfers.begin(shareMs, link);
       let ahead: Promise<T> | undefined;
       let isCurrent = true;
+      let isAlive = false;
       const fail = (error: unknown): void => {
         if (isCurrent) this.#awaitsFirst = endpoint.mayBeFaster = isCurrent = false;
         reject(error);
       };
       const onProgress = (bytes: number): void => {
+        isAlive = true;
         endpoint.heard();
         if (this.#hasTrial) link.trialUntilMs = nowMs() + shareMs;
         ahead ??= count(sent, bytes);
@@ -89,7 +102,8 @@ export class SlowAttempts<T> {
           return;
         }
         fail(deadlineExceeded());
-        if (!ahead && this.#mayKeep(endpoint, replies)) this.#keep(endpoint, hangUp, sent);
+        isAlive ||= !endpoint.responsiveness.isSilent && endpoint.responsiveness.replies > replies;
+        if (!ahead && this.#mayKeep(endpoint, isAlive)) this.#keep(endpoint, hangUp, sent);
         else hangUp.abort();
       };
       let cancel = platformClock.after(shareMs, check);
@@ -144,11 +158,8 @@ export class SlowAttempts<T> {
     this.#answered(answer);
   }
 
-  /** @param repliesBefore those of the endpoint when the attempt began */
-  #mayKeep(endpoint: Endpoint, repliesBefore: number): boolean {
+  #mayKeep(endpoint: Endpoint, isAlive: boolean): boolean {
     if (this.#isOver || this.#kept.has(endpoint)) return false;
-    const { isSilent, replies } = endpoint.responsiveness;
-    const isAlive = !isSilent && replies > repliesBefore;
     if (isAlive || endpoint.slowAttempts < KEPT_MAX) return true;
     // Once the call has tried them all, none is left for which it must save a connection.
     this.#left ??= new Set();

@@ -13,6 +13,8 @@ export interface Link {
   behindBytes: number;
   /** Such responses have only slowed the others, and no later attempt has won since. */
   isShared: boolean;
+  /** When a response last passed another one of its call. On one link, none does. */
+  overtakenMs: number;
   /** Until then one call tries further endpoints on behalf of all. */
   trialUntilMs: number;
 }
@@ -27,7 +29,7 @@ export class Transfers<T> {
   isCatchingUp = false;
   #ahead: Promise<T> | undefined;
   #aheadBytes = 0;
-  /** The time and the link's bytes at the first part. */
+  /** The time and the link's bytes after the first part, whose own time is unknown. */
   #startMs = 0;
   #startBytes = 0;
 
@@ -43,12 +45,15 @@ export class Transfers<T> {
     if (this.#ahead) this.rivals++;
     return (response: Promise<T>, bytes: number): Promise<T> | undefined => {
       this.heardMs = nowMs();
-      if (!this.#ahead) [this.#startMs, this.#startBytes] = [this.heardMs, link.bytes];
+      if (!this.#ahead) [this.#startMs, this.#startBytes] = [this.heardMs, link.bytes + bytes];
       // The measurement begins with the first part of any second response.
       if (link.behindBytes === before.behindBytes) [before, aheadBefore, beginMs] = mark();
       ownBytes += bytes;
       link.bytes += bytes;
-      if (ownBytes > this.#aheadBytes) [this.#ahead, this.#aheadBytes] = [response, ownBytes];
+      if (ownBytes > this.#aheadBytes) {
+        if (this.#ahead && this.#ahead !== response) link.overtakenMs = this.heardMs;
+        [this.#ahead, this.#aheadBytes] = [response, ownBytes];
+      }
       if (this.#ahead === response) return undefined;
       link.behindBytes += bytes;
       const [allBytes, tookMs] = [link.bytes - before.bytes, this.heardMs - beginMs];
@@ -57,6 +62,7 @@ export class Transfers<T> {
       this.isCatchingUp = aheadBefore > 0 && SLOWED * (ownBytes - bytes) > scale * aheadBefore;
       // All responses seem slowed if some have ended. Half a part is still on its way.
       const isWaste =
+        link.overtakenMs <= this.#startMs &&
         tookMs >= TRIAL_SHARE * shareMs &&
         this.#aheadBytes - aheadBefore < SLOWED * scale * aheadBefore &&
         allBytes - behindBytes + bytes / 2 < SLOWED * scale * (before.bytes - this.#startBytes) &&
