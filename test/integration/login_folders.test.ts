@@ -88,7 +88,16 @@ it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
   ['workspace a, login a/apps/web A', { 'a/packages/db': 'A' }],
   ['apart a, echo {} > a/package.json, login a/packages/db A', { 'a/apps/web': 'A' }],
   ['apart a, login a/packages/db A, mv a b', { 'b/apps/web': 'A' }],
-  ['apart a, mv a/apps/web a, login a/web A', { 'a/packages/db': 'refuses: A' }],
+  ['apart a, mv a/apps/web a, login a/web A', { 'a/packages/db': 'A' }],
+  ['apart a, login a/apps/web A, mv a b', { 'b/packages/db': 'A' }],
+  ['apart a, store b, login b A, login a/apps/web A', { 'a/packages/db': 'refuses: A' }],
+  ['apart a, store b, login b B, login a/apps/web A', { 'a/packages/db': 'refuses: A,B' }],
+  ['apart a, worker a/apps/web web, login a/apps/web A', { 'a/packages/db': 'refuses: A' }],
+  ['apart a, store a/x/db, login a/apps/web A', { 'a/packages/db': 'refuses: A' }],
+  [
+    'apart c/a, apart c/b, login c/a/apps/web A',
+    { 'c/a/packages/db': 'A', 'c/b/packages/db': 'refuses: A' },
+  ],
   ['apart a, store b, login b B, login a/packages/db A', { 'a/apps/web': 'refuses: A,B' }],
   ['apart a, store a/packages/db/dist, login a/packages/db A', { 'a/apps/web': 'A' }],
   [

@@ -14,7 +14,7 @@ import {
   mayBeBound,
   mayBeOf,
   nameOf,
-  ofBoundStore,
+  ofBoundWorkers,
 } from './ties.ts';
 
 /** The one rule for the deployment that a command reaches. It reads nothing but its arguments. */
@@ -119,7 +119,11 @@ function candidatesOf(logins: readonly Login[], { place, logins: all }: Facts): 
   // A Worker without members may use any cluster, so etcd's default would be a guess too.
   const mayBeMeant = (it: Login) =>
     !home.hasMembers || mayBeAppOf(home, it) || place.projects.some((each) => mayBeOf(each, it));
-  return { usable: ofBoundStore(home, logins, place), rivals: logins.filter(mayBeMeant) };
+  // Another store's login shows that the cluster of an app is not this store's.
+  const isOfStore = ({ profile }: Login) =>
+    all().saved.some((it) => it.project?.hasMembers && hasEndpoint(it.profile, profile.endpoints));
+  const free = logins.filter((it) => !home.hasMembers || !isOfStore(it));
+  return { usable: ofBoundWorkers(home, free, place), rivals: logins.filter(mayBeMeant) };
 }
 
 /** The last login of this repository or folder if it is common, although another may be current. */

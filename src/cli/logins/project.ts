@@ -40,6 +40,8 @@ export interface Project extends Site {
   readonly services?: readonly string[] | undefined;
 }
 
+type Match = (project: Project) => boolean;
+
 /** Where a command runs. */
 export interface Place extends Site {
   /** The user's home contains most projects, so a login there says nothing about any of them. */
@@ -48,8 +50,8 @@ export interface Place extends Site {
   readonly projects: readonly Project[];
   /** Reads the project that another folder has now. */
   readonly projectIn: typeof projectAt;
-  /** The Workers with members in the smallest tree around a folder that has any. */
-  readonly storesAround?: (folder: string) => readonly Project[];
+  /** The matching Workers in the smallest tree around a folder that has any. */
+  readonly projectsAround?: (folder: string, matches: Match) => readonly Project[];
 }
 
 export function isSameFolder(was: Project, is: Project): boolean {
@@ -90,13 +92,12 @@ export const placeAt = (folder: string, home: string): Place =>
     isHome: folder === home,
     projects: around(folder),
     projectIn: projectAt,
-    storesAround: (inner: string) => findAround(inner, home, storeAt),
+    projectsAround: (inner: string, matches: Match) =>
+      findAround(inner, home, (at) => {
+        const project = projectAt(at);
+        return project && matches(project) ? project : null;
+      }),
   });
-
-function storeAt(folder: string): Project | null {
-  const project = projectAt(folder);
-  return project?.hasMembers ? project : null;
-}
 
 function siteAt(folder: string, was?: Project): Site {
   const repository = repositoryOf(folder);

@@ -83,13 +83,27 @@ export function isTied(place: Place, login: Login): boolean {
   return pair.length === 2 && pair.some(isBound);
 }
 
-/** With neither git nor a workspace: the logins of the only store around, if the app binds it. */
-export function ofBoundStore(app: Project, logins: readonly Login[], place: Place): Login[] {
-  const isLoose = (it: Project) => it.repository === null && !it.packages?.().length;
-  if (app.hasMembers || !isLoose(app)) return [];
-  const bound = logins.filter((it) => mayBeBound(place, it));
-  const [store, second] = (bound.length > 0 && place.storesAround?.(app.folder)) || [];
-  return store && !second && isLoose(store) ? bound.filter((it) => isOwn(store, it)) : [];
+/** The logins of the store of this app, or of the apps of this store, by {@link storeOf}. */
+export function ofBoundWorkers(home: Project, logins: readonly Login[], place: Place): Login[] {
+  if (!home.hasMembers) {
+    const bound = logins.filter((it) => mayBeBound(place, it));
+    const store = bound.length > 0 && storeOf(home, place);
+    return bound.filter((it) => store && isOwn(store, it));
+  }
+  return logins.filter((login) => {
+    if (!login.project || !mayBeAppOf(home, login) || !isLoose(home)) return false;
+    const app = login.isGone
+      ? place.projectsAround?.(home.folder, (it) => isOwn(it, login))[0]
+      : place.projectIn(login.project.folder);
+    return app && binds(app, home) && storeOf(app, place)?.folder === home.folder;
+  });
+}
+
+/** With neither git nor a workspace, an app can belong only to the single store around it. */
+function storeOf(app: Project, { projectsAround }: Place): Project | null {
+  if (!isLoose(app)) return null;
+  const [store, second] = projectsAround?.(app.folder, (it) => it.hasMembers) ?? [];
+  return store && !second && isLoose(store) && !areUnrelated(app, store) ? store : null;
 }
 
 /** Whether the folder may mean this login, although it must not use it without a tie. */
@@ -148,5 +162,6 @@ function workersIn({ repository, paths }: Site, project: Project, { projectIn }:
   return all.flatMap((path) => (repository && projectIn(join(repository, path))) || []);
 }
 
+const isLoose = (it: Project) => it.repository === null && !it.packages?.().length;
 const pathOf = ({ repository, folder }: Project) => relative(repository ?? folder, folder);
 const binds = (one: Project, { worker = '' }: Project) => !!one.services?.includes(worker);
