@@ -204,6 +204,14 @@ export const ACCEPTED: readonly Accepted[] = [
   },
   {
     part: 'scripts',
+    against: ['9fdbef1'],
+    figures: ['standard output'],
+    when: ({ verb, hasMoved, reached }) => verb === 'profiles' && hasMoved && reached === 'meant',
+    reason:
+      "A moved project keeps its own login, where 0.6.0 takes a clone's for the same cluster.",
+  },
+  {
+    part: 'scripts',
     against: ['32497df'],
     figures: ['exit code'],
     when: ({ way, reached }) => way === 'empty variable' && reached === '',

@@ -123,6 +123,7 @@ function factsOf(difference: Difference, steps: readonly Step[]) {
     usesSecondLogin:
       steps.some((it) => it.kind === 'logout' && is.changed.includes(deploymentOf(it))) &&
       new Set(named.map(({ folder }) => folderOf(folder).project)).size > 1,
+    hasMoved: steps.some((it) => it.kind === 'move' && it.folder === step.folder),
     followsLogout: steps.some(({ kind }) => kind === 'logout'),
     isByEarlier: !isCommand && step.isByEarlier,
     /** The earlier release has saved or selected the meant login, and has not seen an older one. */
