@@ -89,6 +89,7 @@ it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
   ['apart a, echo {} > a/package.json, login a/packages/db A', { 'a/apps/web': 'A' }],
   ['apart a, login a/packages/db A, mv a b', { 'b/apps/web': 'A' }],
   ['apart a, mv a/apps/web a, login a/web A', { 'a/packages/db': 'A' }],
+  ['apart a, login a/packages/db A, login a/apps/web A x', { 'a/packages/db --profile x': 'A' }],
   ['apart a, login a/apps/web A, mv a b', { 'b/packages/db': 'A' }],
   ['apart a, store b, login b A, login a/apps/web A', { 'a/packages/db': 'refuses: A' }],
   ['apart a, store b, login b B, login a/apps/web A', { 'a/packages/db': 'refuses: A,B' }],
@@ -124,13 +125,16 @@ it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
   const env = { HOME: cwd, PATH: process.env['PATH'] };
   const factsIn = (folder: string) => factsOf(env, join(cwd, folder));
   for (const step of steps.split(', ')) {
-    const [verb, folder = '', ...endpoints] = step.split(' ');
+    const [verb, folder = '', endpoint = '', name = 'prod'] = step.split(' ');
     if (verb === 'login') {
       const { place } = factsIn(folder);
-      writeProfiles(env, withLogin(readProfiles(env), place, 'prod', { endpoints }));
+      writeProfiles(env, withLogin(readProfiles(env), place, name, { endpoints: [endpoint] }));
     } else execFileSync('sh', ['-ec', `${TOOLS}\n${step}`], { cwd, env, stdio: 'pipe' });
   }
-  const reached = Object.keys(targets).map((it) => [it, textOf(chooseTarget({}, factsIn(it)))]);
+  const reached = Object.keys(targets).map((it) => {
+    const [folder = '', profile = null] = it.split(' --profile ');
+    return [it, textOf(chooseTarget({ profile }, factsIn(folder)))];
+  });
   expect(Object.fromEntries(reached)).toEqual(targets);
   expect(readFileSync(profilesPath(env), 'utf8')).not.toContain('secret');
 });

@@ -120,8 +120,9 @@ function candidatesOf(logins: readonly Login[], { place, logins: all }: Facts): 
   const mayBeMeant = (it: Login) =>
     !home.hasMembers || mayBeAppOf(home, it) || place.projects.some((each) => mayBeOf(each, it));
   // Another store's login shows that the cluster of an app is not this store's.
+  const ofStores = all().saved.filter((it) => it.project?.hasMembers && !isOwn(home, it));
   const isOfStore = ({ profile }: Login) =>
-    all().saved.some((it) => it.project?.hasMembers && hasEndpoint(it.profile, profile.endpoints));
+    ofStores.some((it) => hasEndpoint(it.profile, profile.endpoints));
   const free = logins.filter((it) => !home.hasMembers || !isOfStore(it));
   return { usable: ofBoundWorkers(home, free, place), rivals: logins.filter(mayBeMeant) };
 }
