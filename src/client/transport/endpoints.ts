@@ -184,7 +184,7 @@ export class Endpoints {
 
   /**
    * An endpoint that the client has left has responded after all, and before the next one. That one
-   * may be dead or faster. The rest of its attempt tells, so the client returns until then.
+   * may be dead or faster. Its open attempt tells, so the client returns until then.
    */
   returnTo(endpoint: Endpoint): void {
     const next = this.#all[this.#preferred];

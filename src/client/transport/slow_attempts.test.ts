@@ -163,6 +163,15 @@ describe('a slow response', () => {
     expect((await timed(Promise.all(reads)))[0]).toBe('no error');
   });
 
+  it.each([0, 1_000])('leaves the link free after its call, at a distance of %i ms', async (ms) => {
+    const own = link(3.5, 14);
+    const servers = new Servers({ a: own, b: reading(slow(ms, own)) });
+    const read = servers.open().get('k');
+    const other = new Servers({ a: own }).open();
+    const [, seconds] = await timed(read.then(() => other.get('k')));
+    expect(seconds).toBe(7);
+  });
+
   it('is not asked for again once it has arrived', async () => {
     const servers = new Servers({ a: link(4), b: stopped });
     await timed(servers.open().get('k'));
@@ -235,9 +244,22 @@ describe('a read leaves an endpoint', () => {
     expect(await timed(etcd.get('k'))).toEqual(['no error', 3]);
   });
 
+  it('that stops in the middle of six responses, and frees four connections', async () => {
+    const signals: RequestInit['signal'][] = [];
+    const a: Serve = (path, body, init) =>
+      path === '/v3/kv/range' && signals.push(init.signal)
+        ? trickling(2, 'dies')(path, body, init)
+        : hang(init);
+    const etcd = new Servers({ a, b: reading(slow(2_900)) }).open();
+    const reads = Promise.all(Array.from({ length: 6 }, () => etcd.get('k')));
+    await vi.advanceTimersByTimeAsync(4_100);
+    expect(signals.filter((signal) => signal?.aborted)).toHaveLength(4);
+    expect(await timed(reads)).toEqual(['no error', 1]);
+  });
+
   it('for one that was catching up, even if the next read follows at once', async () => {
     const etcd = new Servers({ a: link(5), b: link(2.5) }).open();
-    expect(await timed(etcd.get('k').then(() => etcd.get('k')))).toEqual(['no error', 8]);
+    expect(await timed(etcd.get('k').then(() => etcd.get('k')))).toEqual(['no error', 7]);
   });
 
   it('that dies late in the response, for one that is just as fast', async () => {

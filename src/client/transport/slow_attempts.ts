@@ -7,8 +7,7 @@ import { Transfers } from './transfers.ts';
 
 /**
  * How many attempts may stay open at an endpoint that shows no sign of life. A request of a Worker
- * has six connections, and two dead endpoints must leave some for the third. A response that has
- * begun takes none of them.
+ * has six connections, and two dead endpoints must leave some for the third.
  */
 const KEPT_MAX = 2;
 
@@ -26,13 +25,15 @@ export class SlowAttempts<T> {
   #answered: (answer: Promise<T>) => void = () => {};
   readonly #send: Try<T>;
   readonly #deadlineMs: number;
-  readonly #kept = new Map<Endpoint, HangUp>();
+  readonly #kept = new Set<Endpoint>();
+  /** These end with the call. Any other attempt must still show whether its endpoint is dead. */
+  readonly #hangUps = new Set<HangUp>();
   /** The attempts that still have their share. */
   readonly #current = new Map<Endpoint, Promise<T>>();
   readonly #endpoints: Endpoints;
   readonly #transfers = new Transfers<T>();
   /** Those at which the call has given up an attempt to free a connection. */
-  #left: Set<Endpoint> | undefined;
+  readonly #left = new Set<Endpoint>();
   /** This call tries the other endpoints on behalf of all that share the link. */
   #hasTrial = false;
   /** An attempt has left the link to the response that is ahead, and awaits that. */
@@ -68,24 +69,29 @@ export class SlowAttempts<T> {
       const shareMs = context.deadlineMs - nowMs();
       const { replies } = endpoint.responsiveness;
       const transfers = this.#transfers;
-      const endpoints = this.#endpoints;
-      const { link } = endpoints;
-      const isLast = () => transfers.rivals + 1 >= endpoints.count || this.#kept.has(endpoint);
+      const { link } = this.#endpoints;
+      const isLast = () =>
+        transfers.rivals + 1 >= this.#endpoints.count || this.#kept.has(endpoint);
       const stays = () => isLast() || !this.#beginsTrial(shareMs);
       const count = transfers.begin(shareMs, link);
       let ahead: Promise<T> | undefined;
       let isCurrent = true;
-      let isAlive = false;
+      let heardMs = -Infinity;
       const fail = (error: unknown): void => {
         if (isCurrent) this.#awaitsFirst = endpoint.mayBeFaster = isCurrent = false;
         reject(error);
       };
       const onProgress = (bytes: number): void => {
-        isAlive = true;
+        heardMs = nowMs();
+        this.#hangUps.add(hangUp);
         endpoint.heard();
         if (this.#hasTrial) link.trialUntilMs = nowMs() + shareMs;
         ahead ??= count(sent, bytes);
-        if (ahead) hangUp.abort(deadlineExceeded());
+        if (this.#isOver) {
+          isCurrent = false;
+          this.#noteSpeed(endpoint);
+        }
+        if (ahead || this.#isOver) hangUp.abort(deadlineExceeded());
       };
       const own = { ...context, deadlineMs: this.#deadlineMs, signal: hangUp.signal, onProgress };
       const sent: Promise<T> = this.#send(endpoint, own).catch((error) => {
@@ -102,7 +108,9 @@ export class SlowAttempts<T> {
           return;
         }
         fail(deadlineExceeded());
-        isAlive ||= !endpoint.responsiveness.isSilent && endpoint.responsiveness.replies > replies;
+        const isAlive =
+          nowMs() - heardMs < shareMs / 2 ||
+          (!endpoint.responsiveness.isSilent && endpoint.responsiveness.replies > replies);
         if (!ahead && this.#mayKeep(endpoint, isAlive)) this.#keep(endpoint, hangUp, sent);
         else hangUp.abort();
       };
@@ -110,6 +118,7 @@ export class SlowAttempts<T> {
       const ended = (): void => {
         cancel();
         hangUp.done();
+        this.#hangUps.delete(hangUp);
         transfers.ended(sent);
       };
       sent.then(ended, ended);
@@ -129,10 +138,10 @@ export class SlowAttempts<T> {
     });
   }
 
-  /** The call is over. A request that stays open would keep a process running. */
+  /** The call is over. An open response would slow the next call, and keep a process running. */
   end(): void {
     this.#isOver = true;
-    for (const hangUp of this.#kept.values()) hangUp.abort();
+    for (const hangUp of this.#hangUps) hangUp.abort();
   }
 
   /** Parallel trials would fill a shared link, so there a call awaits the end of another's. */
@@ -145,12 +154,11 @@ export class SlowAttempts<T> {
 
   /** The endpoint has responded, perhaps after the call has had its answer. */
   #noteSpeed(endpoint: Endpoint): void {
-    const endpoints = this.#endpoints;
     if (this.#answer) {
-      if (endpoint.mayBeFaster) endpoints.prefer(endpoint);
+      if (endpoint.mayBeFaster) this.#endpoints.prefer(endpoint);
     } else if (this.#kept.has(endpoint)) {
-      if (!this.#transfers.isCatchingUp) endpoints.returnTo(endpoint);
-    } else if (this.#kept.size > 0) endpoints.link.isShared = false;
+      if (!this.#transfers.isCatchingUp) this.#endpoints.returnTo(endpoint);
+    } else if (this.#kept.size > 0) this.#endpoints.link.isShared = false;
   }
 
   #settle(answer: Promise<T>): void {
@@ -162,12 +170,12 @@ export class SlowAttempts<T> {
     if (this.#isOver || this.#kept.has(endpoint)) return false;
     if (isAlive || endpoint.slowAttempts < KEPT_MAX) return true;
     // Once the call has tried them all, none is left for which it must save a connection.
-    this.#left ??= new Set();
     return this.#left.add(endpoint).size === this.#endpoints.count;
   }
 
   #keep(endpoint: Endpoint, hangUp: HangUp, sent: Promise<T>): void {
-    this.#kept.set(endpoint, hangUp);
+    this.#kept.add(endpoint);
+    this.#hangUps.add(hangUp);
     endpoint.slowAttempts++;
     void sent
       .catch((error) => {

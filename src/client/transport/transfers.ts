@@ -25,7 +25,7 @@ export class Transfers<T> {
   heardMs = -Infinity;
   /** The attempts that have begun beside the response that is ahead. */
   rivals = 0;
-  /** A later response arrives faster than the one that is ahead did. */
+  /** A later response arrives faster than the one that is ahead did, or has only just begun. */
   isCatchingUp = false;
   #ahead: Promise<T> | undefined;
   #aheadBytes = 0;
@@ -52,14 +52,18 @@ export class Transfers<T> {
       link.bytes += bytes;
       if (ownBytes > this.#aheadBytes) {
         if (this.#ahead && this.#ahead !== response) link.overtakenMs = this.heardMs;
-        [this.#ahead, this.#aheadBytes] = [response, ownBytes];
+        this.#ahead = response;
+        this.#aheadBytes = ownBytes;
       }
       if (this.#ahead === response) return undefined;
       link.behindBytes += bytes;
-      const [allBytes, tookMs] = [link.bytes - before.bytes, this.heardMs - beginMs];
+      const tookMs = this.heardMs - beginMs;
+      const allBytes = link.bytes - before.bytes;
       const behindBytes = link.behindBytes - before.behindBytes;
       const scale = tookMs / (beginMs - this.#startMs);
-      this.isCatchingUp = aheadBefore > 0 && SLOWED * (ownBytes - bytes) > scale * aheadBefore;
+      this.isCatchingUp =
+        ownBytes === bytes ||
+        (aheadBefore > 0 && SLOWED * (ownBytes - bytes) > scale * aheadBefore);
       // All responses seem slowed if some have ended. Half a part is still on its way.
       const isWaste =
         link.overtakenMs <= this.#startMs &&
@@ -73,6 +77,8 @@ export class Transfers<T> {
   }
 
   ended(response: Promise<T>): void {
-    if (this.#ahead === response) [this.#ahead, this.#aheadBytes, this.rivals] = [undefined, 0, 0];
+    if (this.#ahead !== response) return;
+    this.#ahead = undefined;
+    this.#aheadBytes = this.rivals = 0;
   }
 }
