@@ -66,6 +66,11 @@ export class Endpoint {
     this.#silentSinceMs = nowMs();
   }
 
+  /** Whether it has responded since it had so many replies, and is not silent now. */
+  hasReplied(replies: number): boolean {
+    return !this.responsiveness.isSilent && this.responsiveness.replies > replies;
+  }
+
   /** Registers a long-running call. @returns the function for its end */
   addLasting(hangUp: HangUp): () => void {
     const fail = (): void => hangUp.abort(connectionLost(true, 'the server does not respond'));
@@ -143,7 +148,7 @@ export class Endpoints {
       isRead: kind === 'read',
       waits: kind === 'wait',
       isPatient: kind === 'wait',
-      // A gateway responds to a probe, whatever has become of the call.
+      /** A gateway responds to a probe, whatever has become of the call. */
       probe: async () => this.hasChoice && serves(channel, kind, context),
       silent: () => {
         const isFirst = this.count === 1 && endpoint.responsiveness === responsiveness;

@@ -50,7 +50,9 @@ export class SlowAttempts<T> {
   }
 
   /** While a response arrives, a second request to an endpoint would only slow the first there. */
-  readonly attempt: Try<T> = (endpoint, context) => {
+  readonly attempt: Try<T> = async (endpoint, context) => {
+    // An attempt that has lost may still find its endpoint silent, and ask for a second one.
+    if (this.#isOver || this.#awaitsFirst) throw deadlineExceeded();
     const isArriving = nowMs() - this.#transfers.heardMs < context.deadlineMs - nowMs();
     const attempt = (isArriving && this.#current.get(endpoint)) || this.#begin(endpoint, context);
     this.#current.set(endpoint, attempt);
@@ -63,17 +65,14 @@ export class SlowAttempts<T> {
    */
   readonly #begin: Try<T> = (endpoint, context) =>
     new Promise((resolve, reject) => {
-      // An attempt that has lost may still find its endpoint silent, and ask for a second one.
-      if (this.#isOver || this.#awaitsFirst) throw deadlineExceeded();
       const hangUp = new HangUp(Infinity, context.signal);
       const shareMs = context.deadlineMs - nowMs();
       const { replies } = endpoint.responsiveness;
       const transfers = this.#transfers;
-      const { link } = this.#endpoints;
-      const isLast = () =>
-        transfers.rivals + 1 >= this.#endpoints.count || this.#kept.has(endpoint);
+      const { link, count } = this.#endpoints;
+      const isLast = () => transfers.rivals + 1 >= count || this.#kept.has(endpoint);
       const stays = () => isLast() || !this.#beginsTrial(shareMs);
-      const count = transfers.begin(shareMs, link);
+      const add = transfers.begin(shareMs, link);
       let ahead: Promise<T> | undefined;
       let isCurrent = true;
       let heardMs = -Infinity;
@@ -86,11 +85,9 @@ export class SlowAttempts<T> {
         this.#hangUps.add(hangUp);
         endpoint.heard();
         if (this.#hasTrial) link.trialUntilMs = nowMs() + shareMs;
-        ahead ??= count(sent, bytes);
-        if (this.#isOver) {
-          isCurrent = false;
-          this.#noteSpeed(endpoint);
-        }
+        ahead ??= add(sent, bytes);
+        if (this.#isOver) this.#noteSpeed(endpoint);
+        isCurrent &&= !this.#isOver;
         if (ahead || this.#isOver) hangUp.abort(deadlineExceeded());
       };
       const own = { ...context, deadlineMs: this.#deadlineMs, signal: hangUp.signal, onProgress };
@@ -108,9 +105,7 @@ export class SlowAttempts<T> {
           return;
         }
         fail(deadlineExceeded());
-        const isAlive =
-          nowMs() - heardMs < shareMs / 2 ||
-          (!endpoint.responsiveness.isSilent && endpoint.responsiveness.replies > replies);
+        const isAlive = nowMs() - heardMs < shareMs / 2 || endpoint.hasReplied(replies);
         if (!ahead && this.#mayKeep(endpoint, isAlive)) this.#keep(endpoint, hangUp, sent);
         else hangUp.abort();
       };
