@@ -188,6 +188,8 @@ describe('a follower that is behind', () => {
     const { revision } = await plan.persist(() => etcd.delete().prefix('k:'));
     await plan.persist(() => etcd.maintenance.compact(revision, { physical: true }));
     for (let i = 0; i < 100; i++) await plan.persist(() => etcd.put('k:', 'v'.repeat(3_000)));
+    // The timing decides how near the follower comes to its limit, so it must leave a margin.
+    follower.database.bytesMax -= 25_000;
     follower.start();
     await site.clock.advance(60_000);
     expect([await count(), plan.failures]).toEqual([1, failures]);

@@ -3,6 +3,7 @@ import { assert } from '../../../shared/lib/assert.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { contextOf } from '../../raft/conf_change_codec.ts';
 import type { Input } from '../../raft/input.ts';
+import { entryBytes } from '../../raft/log.ts';
 import { type ConfState, type Entry, EntryKind, type SnapshotMeta } from '../../raft/message.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { touchesMembers } from '../../state/member_commands.ts';
@@ -162,14 +163,23 @@ export class Applier {
   }
 
   /**
-   * Whether the input can be passed to the core. A request to install a snapshot can only if that
-   * snapshot is still the staged one in the turn that installs it.
+   * The inputs of a turn that can be passed to the core. A request to install a snapshot can only
+   * if that snapshot is still the staged one in the turn that installs it.
    */
-  accepts(input: Input): boolean {
-    if (input.type !== 'message') return true;
-    const { message } = input;
-    if (message.type === 'snapshot') return this.#staging.isComplete(message);
-    return message.type !== 'append' || message.entries.length === 0 || !this.#isMakingRoom;
+  accepted(inputs: readonly Input[]): Input[] {
+    let bytes = 0;
+    return inputs.filter((input) => {
+      if (input.type !== 'message') return true;
+      const { message } = input;
+      if (message.type === 'snapshot') return this.#staging.isComplete(message);
+      if (message.type !== 'append' || message.entries.length === 0) return true;
+      const isFirst = bytes === 0;
+      for (const entry of message.entries) bytes += entryBytes(entry);
+      // A value is in both the log and the state until a later turn drops its segment. The
+      // headroom cannot hold that for all the appends that the leader may have in flight.
+      const fits = isFirst || bytes <= limits.appendBytesMax || !this.#machine.space().isFull;
+      return fits && !this.#isMakingRoom;
+    });
   }
 
   /**

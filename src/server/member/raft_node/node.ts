@@ -466,7 +466,7 @@ export class Node {
   }
 
   #takeInputs(nowMs: number): Input[] {
-    const inputs = this.#inputs.filter((input) => this.#applier.accepts(input));
+    const inputs = this.#applier.accepted(this.#inputs);
     this.#inputs = [];
     this.#applier.reportProgress(inputs);
     const mayPropose = this.#isBatchComplete;
