@@ -92,6 +92,7 @@ it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
   ['apart a, login a/packages/db A, login a/apps/web A x', { 'a/packages/db --profile x': 'A' }],
   ['apart a, login a/apps/web A, mv a b', { 'b/packages/db': 'A' }],
   ['apart a, store b, login b A, login a/apps/web A', { 'a/packages/db': 'refuses: A' }],
+  ['apart a, store b, login b A, rm -r b, login a/apps/web A', { 'a/packages/db': 'A' }],
   ['apart a, store b, login b B, login a/apps/web A', { 'a/packages/db': 'refuses: A,B' }],
   ['apart a, worker a/apps/web web, login a/apps/web A', { 'a/packages/db': 'refuses: A' }],
   ['apart a, store a/x/db, login a/apps/web A', { 'a/packages/db': 'refuses: A' }],
