@@ -26,7 +26,10 @@ await build({
 
 // The declarations keep the comments; in the code they would be a sixth of its size.
 const code = join(outDir, 'index.js');
-writeFileSync(code, readFileSync(code, 'utf8').replace(/^ *\/\*\*[\s\S]*?\*\/\n/gm, ''));
+writeFileSync(
+  code,
+  readFileSync(code, 'utf8').replace(/^( *\/\*\*[\s\S]*?\*\/|\/\/ src\/.*)\n/gm, ''),
+);
 
 writeDeclarations([entry], join(outDir, 'types'));
 // Leases and locks are disposable, which most projects have no types for.
