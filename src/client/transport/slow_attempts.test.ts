@@ -262,6 +262,20 @@ describe('a read leaves an endpoint', () => {
     expect(await timed(etcd.get('k').then(() => etcd.get('k')))).toEqual(['no error', 7]);
   });
 
+  it('for a distant one whose responses to parallel reads have only just begun', async () => {
+    for (let ms = 200; ms <= 440; ms += 20) {
+      const etcd = new Servers({ a: link(1.75), b: reading(slow(ms, link(0.2))) }).open();
+      const reads = () => Promise.all([etcd.get('k'), etcd.get('k')]);
+      expect([ms, await timed(reads().then(reads))]).toEqual([ms, ['no error', 4]]);
+    }
+  });
+
+  it('that it has asked twice, for one that it has not tried', async () => {
+    const late = link(20);
+    const etcd = new Servers({ a: stopped, b: reading(slow(1_000, late)), c: well }).open();
+    expect(await timed(etcd.get('k'))).toEqual(['no error', 6]);
+  });
+
   it('that dies late in the response, for one that is just as fast', async () => {
     const halts = link(2);
     const a: Serve = async (path, body, init) => {
@@ -281,8 +295,9 @@ describe('a read leaves an endpoint', () => {
     const servers = new Servers({ a: own, b: own });
     const etcd = servers.open();
     await timed(etcd.get('k'));
-    servers.become('a', link(20));
-    servers.become('b', reading(slow(2_000)));
+    // On its own link, the client has had no reason to return to the first endpoint.
+    servers.become('b', link(20));
+    servers.become('a', reading(slow(2_000)));
     expect(await timed(Promise.all([etcd.get('k'), etcd.get('k')]))).toEqual(['no error', 5]);
   });
 

@@ -68,9 +68,9 @@ export class SlowAttempts<T> {
       const hangUp = new HangUp(Infinity, context.signal);
       const shareMs = context.deadlineMs - nowMs();
       const { replies } = endpoint.responsiveness;
-      const transfers = this.#transfers;
-      const { link, count } = this.#endpoints;
-      const isLast = () => transfers.rivals + 1 >= count || this.#kept.has(endpoint);
+      const [transfers, { link, count }] = [this.#transfers, this.#endpoints];
+      const hasTriedAll = this.#kept.has(endpoint);
+      const isLast = () => hasTriedAll || transfers.rivals + 1 >= count;
       const stays = () => isLast() || !this.#beginsTrial(shareMs);
       const add = transfers.begin(shareMs, link);
       let ahead: Promise<T> | undefined;
@@ -149,11 +149,13 @@ export class SlowAttempts<T> {
 
   /** The endpoint has responded, perhaps after the call has had its answer. */
   #noteSpeed(endpoint: Endpoint): void {
+    const { link } = this.#endpoints;
     if (this.#answer) {
       if (endpoint.mayBeFaster) this.#endpoints.prefer(endpoint);
     } else if (this.#kept.has(endpoint)) {
-      if (!this.#transfers.isCatchingUp) this.#endpoints.returnTo(endpoint);
-    } else if (this.#kept.size > 0) this.#endpoints.link.isShared = false;
+      // On the client's own link, the next endpoint is no slower.
+      if (!this.#transfers.isCatchingUp && !link.isShared) this.#endpoints.returnTo(endpoint);
+    } else if (this.#kept.size > 0) link.isShared = false;
   }
 
   #settle(answer: Promise<T>): void {

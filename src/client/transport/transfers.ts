@@ -41,13 +41,14 @@ export class Transfers<T> {
   begin(shareMs: number, link: Link) {
     const mark = () => [{ ...link }, this.#aheadBytes, nowMs()] as const;
     let [before, aheadBefore, beginMs] = mark();
-    let ownBytes = 0;
+    let [ownBytes, firstMs] = [0, 0];
     if (this.#ahead) this.rivals++;
     return (response: Promise<T>, bytes: number): Promise<T> | undefined => {
       this.heardMs = nowMs();
       if (!this.#ahead) [this.#startMs, this.#startBytes] = [this.heardMs, link.bytes + bytes];
       // The measurement begins with the first part of any second response.
       if (link.behindBytes === before.behindBytes) [before, aheadBefore, beginMs] = mark();
+      if (ownBytes === 0) firstMs = this.heardMs;
       ownBytes += bytes;
       link.bytes += bytes;
       if (ownBytes > this.#aheadBytes) {
@@ -61,9 +62,11 @@ export class Transfers<T> {
       const allBytes = link.bytes - before.bytes;
       const behindBytes = link.behindBytes - before.behindBytes;
       const scale = tookMs / (beginMs - this.#startMs);
+      // The wait for its first part shows the distance of an endpoint, not the speed of its link.
+      const ownScale = (this.heardMs - firstMs) / (beginMs - this.#startMs);
       this.isCatchingUp =
         ownBytes === bytes ||
-        (aheadBefore > 0 && SLOWED * (ownBytes - bytes) > scale * aheadBefore);
+        (aheadBefore > 0 && SLOWED * (ownBytes - bytes) > ownScale * aheadBefore);
       // All responses seem slowed if some have ended. Half a part is still on its way.
       const isWaste =
         link.overtakenMs <= this.#startMs &&
