@@ -174,7 +174,10 @@ export class Applier {
       if (message.type === 'snapshot') return this.#staging.isComplete(message);
       if (message.type !== 'append' || message.entries.length === 0) return true;
       const isFirst = bytes === 0;
-      for (const entry of message.entries) bytes += entryBytes(entry);
+      // Only committed entries count, because no quorum waits for those.
+      for (const entry of message.entries) {
+        if (entry.index <= message.commit) bytes += entryBytes(entry);
+      }
       // A value is in both the log and the state until a later turn drops its segment. The
       // headroom cannot hold that for all the appends that the leader may have in flight.
       const fits = isFirst || bytes <= limits.appendBytesMax || !this.#machine.space().isFull;
