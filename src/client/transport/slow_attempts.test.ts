@@ -295,9 +295,8 @@ describe('a read leaves an endpoint', () => {
     const servers = new Servers({ a: own, b: own });
     const etcd = servers.open();
     await timed(etcd.get('k'));
-    // On its own link, the client has had no reason to return to the first endpoint.
-    servers.become('b', link(20));
-    servers.become('a', reading(slow(2_000)));
+    servers.become('a', link(20));
+    servers.become('b', reading(slow(2_000)));
     expect(await timed(Promise.all([etcd.get('k'), etcd.get('k')]))).toEqual(['no error', 5]);
   });
 

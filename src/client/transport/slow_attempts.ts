@@ -149,13 +149,11 @@ export class SlowAttempts<T> {
 
   /** The endpoint has responded, perhaps after the call has had its answer. */
   #noteSpeed(endpoint: Endpoint): void {
-    const { link } = this.#endpoints;
     if (this.#answer) {
       if (endpoint.mayBeFaster) this.#endpoints.prefer(endpoint);
     } else if (this.#kept.has(endpoint)) {
-      // On the client's own link, the next endpoint is no slower.
-      if (!this.#transfers.isCatchingUp && !link.isShared) this.#endpoints.returnTo(endpoint);
-    } else if (this.#kept.size > 0) link.isShared = false;
+      if (!this.#transfers.isCatchingUp) this.#endpoints.returnTo(endpoint);
+    } else if (this.#kept.size > 0) this.#endpoints.link.isShared = false;
   }
 
   #settle(answer: Promise<T>): void {
