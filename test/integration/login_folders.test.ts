@@ -93,6 +93,14 @@ it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
   ['apart a, login a/apps/web A, mv a b', { 'b/packages/db': 'A' }],
   ['apart a, store b, login b A, login a/apps/web A', { 'a/packages/db': 'refuses: A' }],
   ['apart a, store b, login b A, rm -r b, login a/apps/web A', { 'a/packages/db': 'A' }],
+  [
+    'apart h/a, store h/b, login h/b A, login h/a/apps/web A, mv h/b h/c',
+    { 'h/a/packages/db': 'refuses: A' },
+  ],
+  [
+    'apart a, store b, sed -i.old s:api:blog: b/wrangler.toml, login b A, login a/apps/web A, mv b c',
+    { 'a/packages/db': 'refuses: A' },
+  ],
   ['apart a, store b, login b B, login a/apps/web A', { 'a/packages/db': 'refuses: A,B' }],
   ['apart a, worker a/apps/web web, login a/apps/web A', { 'a/packages/db': 'refuses: A' }],
   ['apart a, store a/x/db, login a/apps/web A', { 'a/packages/db': 'refuses: A' }],

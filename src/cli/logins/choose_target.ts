@@ -6,6 +6,7 @@ import type { Place } from './project.ts';
 import {
   competes,
   contains,
+  hasReplaced,
   isClone,
   isNear,
   isOwn,
@@ -119,10 +120,9 @@ function candidatesOf(logins: readonly Login[], { place, logins: all }: Facts): 
   // A Worker without members may use any cluster, so etcd's default would be a guess too.
   const mayBeMeant = (it: Login) =>
     !home.hasMembers || mayBeAppOf(home, it) || place.projects.some((each) => mayBeOf(each, it));
-  // Another store's login shows that the cluster of an app is not this store's. A store that
-  // has left its folder shows nothing, because this one may have replaced it.
+  // Another store's login shows that the cluster of an app is not this store's.
   const ofStores = all().saved.filter(
-    (it) => it.project?.hasMembers && !it.isGone && !isOwn(home, it),
+    (it) => it.project?.hasMembers && !isOwn(home, it) && !hasReplaced(home, it, place),
   );
   const isOfStore = ({ profile }: Login) =>
     ofStores.some((it) => hasEndpoint(it.profile, profile.endpoints));

@@ -42,6 +42,12 @@ export function mayBeOf(here: Project, { project, isGone }: Login): boolean {
   return project.worker === here.worker && !areUnrelated(project, here);
 }
 
+/** Whether the login's Worker had this one's name, and is neither in its folder nor nearby. */
+export const hasReplaced = (here: Project, login: Login, { projectsAround }: Place) =>
+  login.isGone &&
+  mayBeOf(here, login) &&
+  !projectsAround?.(here.folder, (it) => isOwn(it, login)).length;
+
 /** Whether the login's Worker has no members, and both are in one repository or in none. */
 export const mayBeAppOf = (here: Project, { project }: Login) =>
   project?.hasMembers === false && project.repository === here.repository;
