@@ -6,6 +6,7 @@ import { freePort } from '../../src/node/supervisor/ports.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { intBetween, type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
+import { allowErrors, LATE_BATCH } from '../support/error_logs.ts';
 import { program } from '../support/node/program.ts';
 import { Certificates, hasOpenssl } from './certificates.ts';
 import { put } from './client.ts';
@@ -34,6 +35,9 @@ const SLOW = 4;
 const STOPPED = 4;
 /** More than the socket buffers hold of an unread response. */
 const LONG = { prefix: 'long/', keys: 12, valueBytes: 150_000 };
+
+// On a busy machine, a call gives up its batch, or a second member serves it.
+allowErrors(LATE_BATCH);
 
 const workshop = new Workshop();
 const urls = { member: '', named: '', proxy: '', tls: '' };

@@ -116,15 +116,19 @@ async function plainCalls(url: string, etcd: Etcd, round: number) {
   const { token } = (await (
     await fetch(`${url}/v3/auth/authenticate`, { method: 'POST', body: login })
   ).json()) as { token: string };
-  const post = async (path: string, body: object, more = {}) => {
+  const post = async (path: string, body: object, more = {}): Promise<Record<string, unknown>> => {
     const headers = { authorization: token, 'x-plain': '1', ...more };
     const response = await fetch(url + path, {
       method: 'POST',
       body: JSON.stringify(body),
       headers,
     });
-    expect(response.status).toBe(200);
-    return (await response.json()) as Record<string, unknown>;
+    const text = await response.text();
+    // A keepalive waits only three election timeouts for a leader, and a split vote takes longer.
+    const isEarly = path.endsWith('keepalive') && text.includes('etcdserver: no leader');
+    if (isEarly) return post(path, body, more);
+    expect(response.status, `${path}: ${text}`).toBe(200);
+    return JSON.parse(text);
   };
   const [name, key] = [`queue/${round}`, encode(`plain/${round}`)];
   const held = await etcd.lock(name).ttl(60).acquire();

@@ -11,6 +11,10 @@ interface Announcement {
   readonly logged: string[];
 }
 
+/** The sender of a batch gets its reply after other requests in that batch have ended. */
+export const LATE_BATCH =
+  /Warning: A promise was resolved or rejected from a different request context/;
+
 const announcements: Announcement[] = [];
 const unexpected: string[] = [];
 

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { REFUSAL } from '../../src/cli/conditions/invocation.ts';
 import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 import { Violation } from '../sim/violation.ts';
+import { LATE_BATCH } from '../support/error_logs.ts';
 import { backUp, restore } from './backups.ts';
 import { Bounds } from './bounds.ts';
 import { count } from './counting.ts';
@@ -48,8 +49,7 @@ const ANNOUNCED_ERRORS: readonly RegExp[] = [
   /(stopping|remote\.jsg\.Error): .*(out of memory: SQLITE_NOMEM|Network connection lost|Internal error in Durable)/,
   // With TLS, the host of the named clusters has a Unix socket, which is missing while it restarts.
   /Could not connect to the server: No such file or directory/,
-  // The sender of a batch gets its reply after other requests in that batch have ended.
-  /Warning: A promise was resolved or rejected from a different request context/,
+  LATE_BATCH,
 ];
 
 /** Runs one plan. A run that fails keeps its directory, with the log and the data. */
