@@ -51,7 +51,7 @@ export function onAbort(
  * Calls back once: at the deadline, or with the reason of the first signal that fires before.
  * @returns a function that removes the callbacks
  */
-function waitFor(
+export function waitFor(
   atMs: number,
   onTime: () => void,
   signals: readonly (AbortSignal | null | undefined)[],

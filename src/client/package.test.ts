@@ -24,7 +24,7 @@ describe('the published client', () => {
   it('is about 59 kB compressed', () => {
     const code = readFileSync(bundle, 'utf8');
     expect(gzipSync(code).length).toBeLessThan(59_500);
-    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(43_000);
+    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(43_200);
   });
 
   it('imports nothing and uses no platform-specific names', () => {

@@ -110,7 +110,9 @@ export class Endpoints {
     behindBytes: 0,
     isShared: false,
     overtakenMs: 0,
+    heardMs: 0,
     trialUntilMs: 0,
+    abandonedMs: -Infinity,
   };
   readonly hedges = new Hedges();
 

@@ -3,6 +3,7 @@ import {
   failure,
   hang,
   header,
+  refused,
   type Serve,
   Servers,
   stopped,
@@ -140,6 +141,7 @@ describe('a slow response', () => {
     [9, 10_000],
     [20, 30_000],
     [20, 0],
+    [23, 0],
   ])("of %i s shares the client's own link only for a moment", async (seconds, timeoutMs) => {
     const servers = three(link(seconds));
     const [result, took] = await timed(servers.open({ timeoutMs }).get('k'));
@@ -170,6 +172,38 @@ describe('a slow response', () => {
     const other = new Servers({ a: own }).open();
     const [, seconds] = await timed(read.then(() => other.get('k')));
     expect(seconds).toBe(7);
+  });
+
+  it('is not asked for again while it arrives', async () => {
+    const servers = new Servers({ a: link(8), b: refused });
+    expect(await timed(servers.open().get('k'))).toEqual(['no error', 8]);
+    expect(servers.asked.filter((it) => it === 'a /v3/kv/range')).toHaveLength(1);
+  });
+
+  it('ends the pause between two attempts', async () => {
+    const servers = new Servers({ a: reading(slow(7_999)), b: refused });
+    void sleep(100).then(() => servers.become('a', reading(refused)));
+    expect(await timed(servers.open().get('k'))).toEqual(['no error', 7]);
+  });
+
+  it('causes no second responses in the reads that follow it on the same link', async () => {
+    const own = link(2.8, 7);
+    const servers = three(reading(well));
+    const etcd = servers.open();
+    const reads = async () => {
+      for (let i = 0; i < 8; i++) await etcd.get('k');
+    };
+    const run = async () => {
+      await reads();
+      const serve: Serve = (path, ...rest) =>
+        (path === '/v3/kv/range' ? own : slow(400, own))(path, ...rest);
+      for (const name of 'abc') servers.become(name, serve);
+      await etcd.get('k');
+      servers.asked.length = 0;
+      await reads();
+    };
+    expect((await timed(run()))[0]).toBe('no error');
+    expect(servers.asked.filter((it) => it.endsWith('range'))).toHaveLength(8);
   });
 
   it('is not asked for again once it has arrived', async () => {
@@ -244,17 +278,22 @@ describe('a read leaves an endpoint', () => {
     expect(await timed(etcd.get('k'))).toEqual(['no error', 3]);
   });
 
-  it('that stops in the middle of six responses, and frees four connections', async () => {
+  it.each([2, 3])('that stops before part %i of six responses, and frees four', async (part) => {
     const signals: RequestInit['signal'][] = [];
     const a: Serve = (path, body, init) =>
       path === '/v3/kv/range' && signals.push(init.signal)
-        ? trickling(2, 'dies')(path, body, init)
+        ? trickling(part, 'dies')(path, body, init)
         : hang(init);
     const etcd = new Servers({ a, b: reading(slow(2_900)) }).open();
     const reads = Promise.all(Array.from({ length: 6 }, () => etcd.get('k')));
     await vi.advanceTimersByTimeAsync(4_100);
     expect(signals.filter((signal) => signal?.aborted)).toHaveLength(4);
     expect(await timed(reads)).toEqual(['no error', 1]);
+  });
+
+  it('that needs only a moment more than its share', async () => {
+    const etcd = new Servers({ a: link(3.005, 5), b: reading(slow(300)) }).open();
+    for (const seconds of [3, 0]) expect(await timed(etcd.get('k'))).toEqual(['no error', seconds]);
   });
 
   it('for one that was catching up, even if the next read follows at once', async () => {

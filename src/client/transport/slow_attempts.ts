@@ -1,6 +1,6 @@
 import { platformClock } from '../clock.ts';
 import { deadlineExceeded, isResumableOrLate, isUnsupported } from '../error.ts';
-import { HangUp, nowMs } from '../limits.ts';
+import { HangUp, nowMs, type sleep, waitFor, within } from '../limits.ts';
 import type { Try } from '../write_once.ts';
 import type { Endpoint, Endpoints } from './endpoints.ts';
 import { Transfers } from './transfers.ts';
@@ -25,7 +25,7 @@ export class SlowAttempts<T> {
   #answered: (answer: Promise<T>) => void = () => {};
   readonly #send: Try<T>;
   readonly #deadlineMs: number;
-  readonly #kept = new Set<Endpoint>();
+  readonly #kept = new Map<Endpoint, Promise<T>>();
   /** These end with the call. Any other attempt must still show whether its endpoint is dead. */
   readonly #hangUps = new Set<HangUp>();
   /** The attempts that still have their share. */
@@ -53,7 +53,12 @@ export class SlowAttempts<T> {
   readonly attempt: Try<T> = async (endpoint, context) => {
     // An attempt that has lost may still find its endpoint silent, and ask for a second one.
     if (this.#isOver || this.#awaitsFirst) throw deadlineExceeded();
-    const isArriving = nowMs() - this.#transfers.heardMs < context.deadlineMs - nowMs();
+    const shareMs = context.deadlineMs - nowMs();
+    const kept = this.#kept.get(endpoint);
+    if (kept && this.#transfers.silenceMs(kept) < shareMs) {
+      return within(kept, context, 'unknown');
+    }
+    const isArriving = nowMs() - this.#transfers.heardMs < shareMs;
     const attempt = (isArriving && this.#current.get(endpoint)) || this.#begin(endpoint, context);
     this.#current.set(endpoint, attempt);
     return attempt.finally(() => this.#current.delete(endpoint));
@@ -75,13 +80,11 @@ export class SlowAttempts<T> {
       const add = transfers.begin(shareMs, link);
       let ahead: Promise<T> | undefined;
       let isCurrent = true;
-      let heardMs = -Infinity;
       const fail = (error: unknown): void => {
         if (isCurrent) this.#awaitsFirst = endpoint.mayBeFaster = isCurrent = false;
         reject(error);
       };
       const onProgress = (bytes: number): void => {
-        heardMs = nowMs();
         this.#hangUps.add(hangUp);
         endpoint.heard();
         if (this.#hasTrial) link.trialUntilMs = nowMs() + shareMs;
@@ -99,13 +102,14 @@ export class SlowAttempts<T> {
       const check = (): void => {
         // The channel reports the end of the whole call, and knows whether it has sent the request.
         if (context.deadlineMs >= this.#deadlineMs - 1) return;
-        const leftMs = transfers.heardMs + shareMs - nowMs();
-        if (leftMs > 0 && !this.#isOver && stays()) {
+        const leftMs = transfers.stopsAtMs(shareMs, link) - nowMs();
+        const isDelayed = nowMs() < transfers.drainedMs + shareMs;
+        if (leftMs > 0 && !this.#isOver && (isDelayed || stays())) {
           cancel = platformClock.after(isLast() ? leftMs : CHECK_MS, check);
           return;
         }
         fail(deadlineExceeded());
-        const isAlive = nowMs() - heardMs < shareMs / 2 || endpoint.hasReplied(replies);
+        const isAlive = transfers.silenceMs(sent) < shareMs / 2 || endpoint.hasReplied(replies);
         if (!ahead && this.#mayKeep(endpoint, isAlive)) this.#keep(endpoint, hangUp, sent);
         else hangUp.abort();
       };
@@ -133,6 +137,14 @@ export class SlowAttempts<T> {
     });
   }
 
+  /** The pause before a further attempt. An answer to an earlier one ends it. */
+  readonly pause: typeof sleep = (ms, ...signals) =>
+    new Promise((resolve, reject) => {
+      if (this.#answer) return resolve();
+      const done = waitFor(nowMs() + ms, resolve, signals, reject);
+      this.#answered = () => resolve(done());
+    });
+
   /** The call is over. An open response would slow the next call, and keep a process running. */
   end(): void {
     this.#isOver = true;
@@ -152,6 +164,8 @@ export class SlowAttempts<T> {
     if (this.#answer) {
       if (endpoint.mayBeFaster) this.#endpoints.prefer(endpoint);
     } else if (this.#kept.has(endpoint)) {
+      endpoint.responsiveness.expectSlowReads();
+      this.#endpoints.link.abandonedMs = nowMs();
       if (!this.#transfers.isCatchingUp) this.#endpoints.returnTo(endpoint);
     } else if (this.#kept.size > 0) this.#endpoints.link.isShared = false;
   }
@@ -169,7 +183,7 @@ export class SlowAttempts<T> {
   }
 
   #keep(endpoint: Endpoint, hangUp: HangUp, sent: Promise<T>): void {
-    this.#kept.add(endpoint);
+    this.#kept.set(endpoint, sent);
     this.#hangUps.add(hangUp);
     endpoint.slowAttempts++;
     void sent

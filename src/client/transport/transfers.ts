@@ -5,6 +5,8 @@ const TRIAL_SHARE = 1 / 6;
 /** Second responses on the client's own link halve the speed of the first, and take the rest. */
 const SLOWED = 3 / 4;
 const HALF_SPREAD = 1 / 6;
+/** The rest of an abandoned response may fill the link's buffers for so long. */
+const DRAIN_MS = 1_000;
 
 /** The client counts the bytes of all its reads, because a single one has too few parts. */
 export interface Link {
@@ -15,8 +17,12 @@ export interface Link {
   isShared: boolean;
   /** When a response last passed another one of its call. On one link, none does. */
   overtakenMs: number;
+  /** When a part of any response last arrived. */
+  heardMs: number;
   /** Until then one call tries further endpoints on behalf of all. */
   trialUntilMs: number;
+  /** When a slow attempt last won, and its call abandoned the later ones. */
+  abandonedMs: number;
 }
 
 /** The responses that arrive for one call. Two on the same link would only delay each other. */
@@ -27,6 +33,12 @@ export class Transfers<T> {
   rivals = 0;
   /** A later response arrives faster than the one that is ahead did, or has only just begun. */
   isCatchingUp = false;
+  /**
+   * When the first part arrived, if it may have waited behind an abandoned response. The share
+   * counts from then. Otherwise each call's second response would cause one in the next call.
+   */
+  drainedMs = -Infinity;
+  readonly #partMs = new Map<Promise<T>, number>();
   #ahead: Promise<T> | undefined;
   #aheadBytes = 0;
   /** The time and the link's bytes after the first part, whose own time is unknown. */
@@ -42,9 +54,12 @@ export class Transfers<T> {
     const mark = () => [{ ...link }, this.#aheadBytes, nowMs()] as const;
     let [before, aheadBefore, beginMs] = mark();
     let [ownBytes, firstMs] = [0, 0];
+    const isDraining = beginMs < link.abandonedMs + DRAIN_MS;
     if (this.#ahead) this.rivals++;
     return (response: Promise<T>, bytes: number): Promise<T> | undefined => {
-      this.heardMs = nowMs();
+      link.heardMs = this.heardMs = nowMs();
+      if (isDraining && this.#partMs.size === 0) this.drainedMs = this.heardMs;
+      this.#partMs.set(response, this.heardMs);
       if (!this.#ahead) [this.#startMs, this.#startBytes] = [this.heardMs, link.bytes + bytes];
       // The measurement begins with the first part of any second response.
       if (link.behindBytes === before.behindBytes) [before, aheadBefore, beginMs] = mark();
@@ -68,15 +83,26 @@ export class Transfers<T> {
         ownBytes === bytes ||
         (aheadBefore > 0 && SLOWED * (ownBytes - bytes) > ownScale * aheadBefore);
       // All responses seem slowed if some have ended. Half a part is still on its way.
+      // On a shared link, an earlier second response has already lowered the first one's average.
       const isWaste =
         link.overtakenMs <= this.#startMs &&
         tookMs >= TRIAL_SHARE * shareMs &&
-        this.#aheadBytes - aheadBefore < SLOWED * scale * aheadBefore &&
+        (link.isShared || this.#aheadBytes - aheadBefore < SLOWED * scale * aheadBefore) &&
         allBytes - behindBytes + bytes / 2 < SLOWED * scale * (before.bytes - this.#startBytes) &&
         Math.abs(behindBytes / allBytes - 1 / 2) < HALF_SPREAD;
       link.isShared ||= isWaste;
       return isWaste ? this.#ahead : undefined;
     };
+  }
+
+  /** When the responses count as stopped: sooner if no other call's bytes explain their silence. */
+  stopsAtMs(shareMs: number, link: Link): number {
+    return Math.min(this.heardMs + shareMs, link.isShared ? Infinity : link.heardMs + shareMs / 2);
+  }
+
+  /** The time since the last part of this response. */
+  silenceMs(response: Promise<T>): number {
+    return nowMs() - (this.#partMs.get(response) ?? -Infinity);
   }
 
   ended(response: Promise<T>): void {

@@ -77,6 +77,11 @@ export class Responsiveness {
     this.#probingUntilMs = this.#silentUntilMs = 0;
   }
 
+  /** A read was served after its watch had ended. An early probe would wait behind the next one. */
+  expectSlowReads(): void {
+    this.#usualMs[1] = silenceLimits.coldProbeMs / 2;
+  }
+
   /**
    * Watches a call that begins now. Each call has its own timer, because in a Worker a timer ends
    * with its request.
