@@ -110,7 +110,6 @@ export class Endpoints {
     behindBytes: 0,
     isShared: false,
     overtakenMs: 0,
-    heardMs: 0,
     trialUntilMs: 0,
     abandonedMs: -Infinity,
   };

@@ -28,12 +28,12 @@ const reading =
   (path, ...rest) =>
     path === '/v3/kv/range' ? serve(path, ...rest) : { header, leader: '1' };
 
-/** Sends a part of its response each second. */
-const trickling = (parts: number, then: 'ends' | 'dies'): Serve =>
+/** Sends its response in parts. */
+const trickling = (parts: number, then: 'ends' | 'dies', gapMs = 1_000): Serve =>
   reading((_path, _body, init) => {
     let sent = 0;
     const pull = async (body: ReadableStreamDefaultController) => {
-      await sleep(1_000, init.signal);
+      await sleep(gapMs, init.signal);
       if (++sent < parts) return body.enqueue(Uint8Array.of(32));
       if (then === 'dies') await hang(init);
       body.enqueue(new TextEncoder().encode(JSON.stringify({ header })));
@@ -174,8 +174,8 @@ describe('a slow response', () => {
     expect(seconds).toBe(7);
   });
 
-  it('is not asked for again while it arrives', async () => {
-    const servers = new Servers({ a: link(8), b: refused });
+  it('is not asked for again while it outruns a second one', async () => {
+    const servers = new Servers({ a: link(8), b: link(20), c: refused });
     expect(await timed(servers.open().get('k'))).toEqual(['no error', 8]);
     expect(servers.asked.filter((it) => it === 'a /v3/kv/range')).toHaveLength(1);
   });
@@ -278,12 +278,13 @@ describe('a read leaves an endpoint', () => {
     expect(await timed(etcd.get('k'))).toEqual(['no error', 3]);
   });
 
-  it.each([2, 3])('that stops before part %i of six responses, and frees four', async (part) => {
+  it.each([
+    ['early', trickling(2, 'dies')],
+    ['late', trickling(21, 'dies', 100)],
+  ])('that stops %s in six responses, and frees four connections', async (_, stops) => {
     const signals: RequestInit['signal'][] = [];
     const a: Serve = (path, body, init) =>
-      path === '/v3/kv/range' && signals.push(init.signal)
-        ? trickling(part, 'dies')(path, body, init)
-        : hang(init);
+      path === '/v3/kv/range' && signals.push(init.signal) ? stops(path, body, init) : hang(init);
     const etcd = new Servers({ a, b: reading(slow(2_900)) }).open();
     const reads = Promise.all(Array.from({ length: 6 }, () => etcd.get('k')));
     await vi.advanceTimersByTimeAsync(4_100);
@@ -294,6 +295,32 @@ describe('a read leaves an endpoint', () => {
   it('that needs only a moment more than its share', async () => {
     const etcd = new Servers({ a: link(3.005, 5), b: reading(slow(300)) }).open();
     for (const seconds of [3, 0]) expect(await timed(etcd.get('k'))).toEqual(['no error', seconds]);
+  });
+
+  it.each([
+    ['stops', trickling(5, 'dies', 100)],
+    ['crawls', link(40)],
+  ])('whose response %s, for a new connection to the same one', async (_, a) => {
+    const cases: [Servers, number, number][] = [
+      [new Servers({ a, b: refused }), 5_000, 2],
+      [new Servers({ a }), 0, 10],
+    ];
+    for (const [servers, timeoutMs, seconds] of cases) {
+      void sleep(100).then(() => servers.become('a', reading(well)));
+      expect(await timed(servers.open({ timeoutMs }).get('k'))).toEqual(['no error', seconds]);
+    }
+  });
+
+  it('for a faster one that a parallel read has found', async () => {
+    for (let seconds = 2.6; seconds < 3.7; seconds += 0.1) {
+      const own = link(seconds, 13);
+      const b: Serve = (path, ...rest) =>
+        (path === '/v3/kv/range' ? own : slow(900, own))(path, ...rest);
+      const etcd = new Servers({ a: own, b, c: reading(slow(400, link(0.4, 13))) }).open();
+      const reads = () => Promise.all([etcd.get('k'), etcd.get('k')]);
+      await timed(reads());
+      expect([seconds, await timed(reads())]).toEqual([seconds, ['no error', 1]]);
+    }
   });
 
   it('for one that was catching up, even if the next read follows at once', async () => {

@@ -36,8 +36,8 @@ export class SlowAttempts<T> {
   readonly #left = new Set<Endpoint>();
   /** This call tries the other endpoints on behalf of all that share the link. */
   #hasTrial = false;
-  /** An attempt has left the link to the response that is ahead, and awaits that. */
-  #awaitsFirst = false;
+  /** An attempt has left the link to the response that is ahead. The call skips further ones. */
+  awaitsFirst = false;
   #isOver = false;
 
   /** @param deadlineMs of the whole call */
@@ -52,10 +52,11 @@ export class SlowAttempts<T> {
   /** While a response arrives, a second request to an endpoint would only slow the first there. */
   readonly attempt: Try<T> = async (endpoint, context) => {
     // An attempt that has lost may still find its endpoint silent, and ask for a second one.
-    if (this.#isOver || this.#awaitsFirst) throw deadlineExceeded();
+    if (this.#isOver || this.awaitsFirst) throw deadlineExceeded();
     const shareMs = context.deadlineMs - nowMs();
     const kept = this.#kept.get(endpoint);
-    if (kept && this.#transfers.silenceMs(kept) < shareMs) {
+    // Until a second response has been no faster, the fault may lie in this one connection.
+    if (kept && this.#transfers.hasSecond && this.#transfers.silenceMs(kept) < shareMs / 2) {
       return within(kept, context, 'unknown');
     }
     const isArriving = nowMs() - this.#transfers.heardMs < shareMs;
@@ -75,13 +76,13 @@ export class SlowAttempts<T> {
       const { replies } = endpoint.responsiveness;
       const [transfers, { link, count }] = [this.#transfers, this.#endpoints];
       const hasTriedAll = this.#kept.has(endpoint);
-      const isLast = () => hasTriedAll || transfers.rivals + 1 >= count;
+      const isLast = () => hasTriedAll || transfers.rivals >= Math.max(1, count - 1);
       const stays = () => isLast() || !this.#beginsTrial(shareMs);
       const add = transfers.begin(shareMs, link);
       let ahead: Promise<T> | undefined;
       let isCurrent = true;
       const fail = (error: unknown): void => {
-        if (isCurrent) this.#awaitsFirst = endpoint.mayBeFaster = isCurrent = false;
+        if (isCurrent) this.awaitsFirst = endpoint.mayBeFaster = isCurrent = false;
         reject(error);
       };
       const onProgress = (bytes: number): void => {
@@ -96,13 +97,13 @@ export class SlowAttempts<T> {
       const own = { ...context, deadlineMs: this.#deadlineMs, signal: hangUp.signal, onProgress };
       const sent: Promise<T> = this.#send(endpoint, own).catch((error) => {
         if (!ahead || !stays()) throw error;
-        this.#awaitsFirst = isCurrent;
+        this.awaitsFirst = isCurrent;
         return ahead;
       });
       const check = (): void => {
         // The channel reports the end of the whole call, and knows whether it has sent the request.
         if (context.deadlineMs >= this.#deadlineMs - 1) return;
-        const leftMs = transfers.stopsAtMs(shareMs, link) - nowMs();
+        const leftMs = transfers.stopsAtMs(shareMs) - nowMs();
         const isDelayed = nowMs() < transfers.drainedMs + shareMs;
         if (leftMs > 0 && !this.#isOver && (isDelayed || stays())) {
           cancel = platformClock.after(isLast() ? leftMs : CHECK_MS, check);
@@ -161,13 +162,14 @@ export class SlowAttempts<T> {
 
   /** The endpoint has responded, perhaps after the call has had its answer. */
   #noteSpeed(endpoint: Endpoint): void {
+    const [transfers, { link }] = [this.#transfers, this.#endpoints];
     if (this.#answer) {
       if (endpoint.mayBeFaster) this.#endpoints.prefer(endpoint);
     } else if (this.#kept.has(endpoint)) {
       endpoint.responsiveness.expectSlowReads();
-      this.#endpoints.link.abandonedMs = nowMs();
-      if (!this.#transfers.isCatchingUp) this.#endpoints.returnTo(endpoint);
-    } else if (this.#kept.size > 0) this.#endpoints.link.isShared = false;
+      if (transfers.hasSecond) link.abandonedMs = nowMs();
+      if (!transfers.isCatchingUp && !transfers.hasFaster(link)) this.#endpoints.returnTo(endpoint);
+    } else if (this.#kept.size > 0) link.isShared = false;
   }
 
   #settle(answer: Promise<T>): void {

@@ -17,8 +17,6 @@ export interface Link {
   isShared: boolean;
   /** When a response last passed another one of its call. On one link, none does. */
   overtakenMs: number;
-  /** When a part of any response last arrived. */
-  heardMs: number;
   /** Until then one call tries further endpoints on behalf of all. */
   trialUntilMs: number;
   /** When a slow attempt last won, and its call abandoned the later ones. */
@@ -34,11 +32,13 @@ export class Transfers<T> {
   /** A later response arrives faster than the one that is ahead did, or has only just begun. */
   isCatchingUp = false;
   /**
-   * When the first part arrived, if it may have waited behind an abandoned response. The share
+   * Until then the first part may have waited behind an abandoned response, so the share
    * counts from then. Otherwise each call's second response would cause one in the next call.
    */
   drainedMs = -Infinity;
   readonly #partMs = new Map<Promise<T>, number>();
+  /** The longest wait for a part. */
+  #gapMs = 0;
   #ahead: Promise<T> | undefined;
   #aheadBytes = 0;
   /** The time and the link's bytes after the first part, whose own time is unknown. */
@@ -54,11 +54,12 @@ export class Transfers<T> {
     const mark = () => [{ ...link }, this.#aheadBytes, nowMs()] as const;
     let [before, aheadBefore, beginMs] = mark();
     let [ownBytes, firstMs] = [0, 0];
-    const isDraining = beginMs < link.abandonedMs + DRAIN_MS;
+    const [sentMs, drainsAtMs] = [beginMs, link.abandonedMs + DRAIN_MS];
     if (this.#ahead) this.rivals++;
     return (response: Promise<T>, bytes: number): Promise<T> | undefined => {
-      link.heardMs = this.heardMs = nowMs();
-      if (isDraining && this.#partMs.size === 0) this.drainedMs = this.heardMs;
+      this.#gapMs = Math.max(this.#gapMs, nowMs() - (this.#partMs.get(response) ?? sentMs));
+      this.heardMs = nowMs();
+      if (this.#partMs.size === 0) this.drainedMs = Math.min(this.heardMs, drainsAtMs);
       this.#partMs.set(response, this.heardMs);
       if (!this.#ahead) [this.#startMs, this.#startBytes] = [this.heardMs, link.bytes + bytes];
       // The measurement begins with the first part of any second response.
@@ -85,7 +86,7 @@ export class Transfers<T> {
       // All responses seem slowed if some have ended. Half a part is still on its way.
       // On a shared link, an earlier second response has already lowered the first one's average.
       const isWaste =
-        link.overtakenMs <= this.#startMs &&
+        !this.hasFaster(link) &&
         tookMs >= TRIAL_SHARE * shareMs &&
         (link.isShared || this.#aheadBytes - aheadBefore < SLOWED * scale * aheadBefore) &&
         allBytes - behindBytes + bytes / 2 < SLOWED * scale * (before.bytes - this.#startBytes) &&
@@ -95,9 +96,19 @@ export class Transfers<T> {
     };
   }
 
-  /** When the responses count as stopped: sooner if no other call's bytes explain their silence. */
-  stopsAtMs(shareMs: number, link: Link): number {
-    return Math.min(this.heardMs + shareMs, link.isShared ? Infinity : link.heardMs + shareMs / 2);
+  /** Whether more than one response has begun. */
+  get hasSecond(): boolean {
+    return this.#partMs.size > 1;
+  }
+
+  /** Whether any call has found a faster link since the first response began. */
+  hasFaster(link: Link): boolean {
+    return this.#partMs.size > 0 && link.overtakenMs > this.#startMs;
+  }
+
+  /** When the responses count as stopped: sooner if their parts have come close together. */
+  stopsAtMs(shareMs: number): number {
+    return this.heardMs + Math.min(shareMs, Math.max(shareMs / 2, 4 * this.#gapMs));
   }
 
   /** The time since the last part of this response. */
