@@ -58,11 +58,12 @@ function link(seconds: number, parts = 100): Serve {
   });
 }
 
-/** A link on which a probe waits behind the responses. */
-function fullLink(seconds: number, parts?: number): Serve {
-  const serve = link(seconds, parts);
-  return (path, ...rest) => (path === '/v3/kv/range' ? serve : slow(2_000, serve))(path, ...rest);
+function lateProbes(ms: number, serve: Serve): Serve {
+  return (path, ...rest) => (path === '/v3/kv/range' ? serve : slow(ms, serve))(path, ...rest);
 }
+
+/** A link on which a probe waits behind the responses. */
+const fullLink = (seconds: number, parts?: number) => lateProbes(2_000, link(seconds, parts));
 
 /** The result of a call, and its time in whole seconds. */
 async function timed(call: PromiseLike<unknown>): Promise<[unknown, number]> {
@@ -195,9 +196,7 @@ describe('a slow response', () => {
     };
     const run = async () => {
       await reads();
-      const serve: Serve = (path, ...rest) =>
-        (path === '/v3/kv/range' ? own : slow(400, own))(path, ...rest);
-      for (const name of 'abc') servers.become(name, serve);
+      for (const name of 'abc') servers.become(name, lateProbes(400, own));
       await etcd.get('k');
       servers.asked.length = 0;
       await reads();
@@ -314,8 +313,7 @@ describe('a read leaves an endpoint', () => {
   it('for a faster one that a parallel read has found', async () => {
     for (let seconds = 2.6; seconds < 3.7; seconds += 0.1) {
       const own = link(seconds, 13);
-      const b: Serve = (path, ...rest) =>
-        (path === '/v3/kv/range' ? own : slow(900, own))(path, ...rest);
+      const b = lateProbes(900, own);
       const etcd = new Servers({ a: own, b, c: reading(slow(400, link(0.4, 13))) }).open();
       const reads = () => Promise.all([etcd.get('k'), etcd.get('k')]);
       await timed(reads());
