@@ -116,6 +116,7 @@ async function plainCalls(url: string, etcd: Etcd, round: number) {
   const { token } = (await (
     await fetch(`${url}/v3/auth/authenticate`, { method: 'POST', body: login })
   ).json()) as { token: string };
+  let hasRepeated = false;
   const post = async (path: string, body: object, more = {}): Promise<Record<string, unknown>> => {
     const headers = { authorization: token, 'x-plain': '1', ...more };
     const response = await fetch(url + path, {
@@ -126,7 +127,10 @@ async function plainCalls(url: string, etcd: Etcd, round: number) {
     const text = await response.text();
     // A keepalive waits only three election timeouts for a leader, and a split vote takes longer.
     const isEarly = path.endsWith('keepalive') && text.includes('etcdserver: no leader');
-    if (isEarly) return post(path, body, more);
+    if (isEarly && !hasRepeated) {
+      hasRepeated = true;
+      return post(path, body, more);
+    }
     expect(response.status, `${path}: ${text}`).toBe(200);
     return JSON.parse(text);
   };
