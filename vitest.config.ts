@@ -3,7 +3,6 @@ import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type TestProjectInlineConfiguration as Project } from 'vitest/config';
 import { BaseSequencer, parseCLI, type TestSpecification } from 'vitest/node';
-import { NIGHTLY_FILES, NIGHTLY_TITLES } from './test/nightly.ts';
 import { ALL_CASES, QUICK } from './test/support/cases.ts';
 
 const root = fileURLToPath(new URL('.', import.meta.url));
@@ -134,7 +133,8 @@ async function projectsOf(suite: string, groupOrder: number): Promise<Project[]>
       name: test?.name === undefined ? suite : `${suite}:${test.name}`,
       setupFiles: ['test/support/fail_on_errors.ts', ...[test?.setupFiles ?? []].flat()],
       // Vitest does not pass `--exclude` on to projects that have a list of their own.
-      exclude: [test?.exclude ?? [], options.exclude ?? [], QUICK ? NIGHTLY_FILES : []].flat(),
+      exclude: [test?.exclude ?? [], options.exclude ?? []].flat(),
+      tags: [{ name: 'nightly', ...(QUICK && { skip: true }) }],
       sequence: { groupOrder },
     },
   }));
@@ -149,7 +149,6 @@ class LongestFirst extends BaseSequencer {
 }
 
 const suites = await Promise.all(Object.keys(SUITES).map((suite, i) => projectsOf(suite, i + 1)));
-const nightlyTitles = NIGHTLY_TITLES.map(({ source }) => source).join('|');
 
 export default defineConfig({
   root,
@@ -158,6 +157,5 @@ export default defineConfig({
     silent: 'passed-only',
     sequence: { sequencer: LongestFirst },
     projects: suites.flat(),
-    ...(QUICK && { testNamePattern: `^(?!.*(${nightlyTitles}))` }),
   },
 });

@@ -283,7 +283,10 @@ describe('hostile keys and values', () => {
 });
 
 describe('large stores', () => {
-  it('scroll through 100,000 keys in one folder at once', async () => {
+  it('scroll through 100,000 keys in one folder at once', {
+    tags: ['nightly'],
+    timeout: 240_000,
+  }, async () => {
     for (let i = 0; i < 100_000; i += 1_000) {
       await Promise.all(Array.from({ length: 10 }, (_, j) => putMany(i + 100 * j, 100)));
     }
@@ -295,7 +298,7 @@ describe('large stores', () => {
     expect(await page.getByRole('option').count()).toBeLessThan(100);
     await page.keyboard.press('Enter');
     await keyPane(page).getByText('x', { exact: true }).waitFor();
-  }, 240_000);
+  });
 
   it('show the beginning of a value of 1 MB', async () => {
     await site.etcd.put('large').value(`begin ${'0123456789'.repeat(100_000)}`);

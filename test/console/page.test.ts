@@ -91,7 +91,9 @@ describe('the page', () => {
 });
 
 describe('a cluster with a login', () => {
-  it('asks for it, shows what the user may read, and keeps a draft when the login ends', async () => {
+  it('asks for it, shows what the user may read, and keeps a draft when the login ends', {
+    tags: ['nightly'],
+  }, async () => {
     const { etcd, cluster } = site;
     await etcd.auth.user('root').create('secret');
     await etcd.auth.user('root').addRole('root');

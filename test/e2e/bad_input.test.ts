@@ -1,3 +1,5 @@
+// @module-tag nightly, because other files make these checks in other shapes.
+
 import { Agent, request } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Code } from '../../src/shared/api/errors/error.ts';

@@ -7,6 +7,7 @@ import { sendSignal } from '../../src/node/supervisor/process.ts';
 import { answerDns, type Lookup, systemLookup } from '../../src/node/supervisor/system_resolver.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
 import { must } from '../../src/shared/lib/assert.ts';
+import { nightlyIf, QUICK } from '../support/cases.ts';
 import { Certificates, hasOpenssl } from './certificates.ts';
 import { call, changeMembers } from './client.ts';
 import { eventually, type StartedCommand, Workshop } from './cluster.ts';
@@ -103,8 +104,9 @@ describe('three members that start independently', () => {
     expect(await unlisted.exited).toBe(2);
   });
 
-  test.skipIf(withoutEtcd)(
+  test.skipIf(withoutEtcd || QUICK)(
     `find each other through the discovery service of a real etcd${skipNote}`,
+    { tags: ['nightly'] },
     async () => {
       const [clientPort = 0, peerPort = 0] = await freePorts(2);
       const service = new RealEtcd(
@@ -164,7 +166,9 @@ describe('three members that start independently', () => {
     },
   );
 
-  test('find each other through our discovery service, which rejects further members', async () => {
+  test('find each other through our discovery service, which rejects further members', {
+    tags: ['nightly'],
+  }, async () => {
     const [place, ...rest] = await places(5);
     const home = must(place, 'a place');
     // Foreign clusters may use the service, but only with a token from a client that knows the
@@ -187,7 +191,9 @@ describe('three members that start independently', () => {
     expect(await late.exited).toBe(1);
   });
 
-  test('continue with their own registrations if killed during discovery', async () => {
+  test('continue with their own registrations if killed during discovery', {
+    tags: ['nightly'],
+  }, async () => {
     const [m1, m2, m3] = await places(3);
     const service = must(m1, 'm1');
     await ready([start(service, { ETCD_INITIAL_CLUSTER: `m1=${service.peerUrl}` })]);
@@ -229,7 +235,9 @@ describe('three members that start independently', () => {
   });
 
   for (const way of ['the resolver of the system', 'DNS over HTTPS'] as const) {
-    test(`find each other by DNS SRV through ${way}`, () => bySrv(way));
+    test(`find each other by DNS SRV through ${way}`, nightlyIf(way === 'DNS over HTTPS'), () =>
+      bySrv(way),
+    );
   }
 
   async function bySrv(way: 'the resolver of the system' | 'DNS over HTTPS'): Promise<void> {

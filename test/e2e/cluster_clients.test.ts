@@ -1,9 +1,12 @@
+// @module-tag nightly, because other files make these checks in other shapes.
+
 import { InterceptingCall, type Interceptor } from '@grpc/grpc-js';
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Code, Etcd, type EtcdOptions } from '../../src/client/index.ts';
 import { freePort } from '../../src/node/supervisor/ports.ts';
 import { must } from '../../src/shared/lib/assert.ts';
+import { QUICK } from '../support/cases.ts';
 import { clientSuite } from '../support/client/suite.ts';
 import {
   eventually,
@@ -105,15 +108,18 @@ describe('in a deployment with open clusters', () => {
     for (const client of [a, b]) client.close();
   });
 
-  it.skipIf(!hasEtcdctl)('etcdctl reaches a cluster through a bridge of its own', async () => {
-    const bridge = await bridgeOf(endpoint, '--cluster', 'bridged');
-    const etcdctl = new Etcdctl([bridge.address]);
-    expect(await etcdctl.say('put', 'k', 'by etcdctl')).toBe('OK\n');
-    expect(await etcdctl.say('get', 'k', '--print-value-only')).toBe('by etcdctl\n');
-    expect(await etcdctl.say('endpoint', 'health')).toBeDefined();
-    await bridge.stop();
-    expect(await open({ cluster: 'bridged' }).get('k').string()).toBe('by etcdctl');
-  });
+  it.skipIf(!hasEtcdctl || QUICK)(
+    'etcdctl reaches a cluster through a bridge of its own',
+    async () => {
+      const bridge = await bridgeOf(endpoint, '--cluster', 'bridged');
+      const etcdctl = new Etcdctl([bridge.address]);
+      expect(await etcdctl.say('put', 'k', 'by etcdctl')).toBe('OK\n');
+      expect(await etcdctl.say('get', 'k', '--print-value-only')).toBe('by etcdctl\n');
+      expect(await etcdctl.say('endpoint', 'health')).toBeDefined();
+      await bridge.stop();
+      expect(await open({ cluster: 'bridged' }).get('k').string()).toBe('by etcdctl');
+    },
+  );
 
   it('a proxy forwards to a cluster', async () => {
     const flags = ['--endpoints', endpoint, '--cluster', 'proxied'];
@@ -182,7 +188,7 @@ describe('in a deployment whose clusters need a credential', () => {
     for (const client of [etcd, operator, nobody]) client.close();
   });
 
-  it.skipIf(!hasEtcdctl)('etcdctl and snapshots log in at the deployment', async () => {
+  it.skipIf(!hasEtcdctl || QUICK)('etcdctl and snapshots log in at the deployment', async () => {
     const [url = ''] = endpoints;
     const bridge = await bridgeOf(url, '--cluster', 'room-2');
     const etcdctl = new Etcdctl([bridge.address]);

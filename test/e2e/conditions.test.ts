@@ -90,7 +90,7 @@ describe('a local deployment under the conditions of the platform', () => {
     }
   });
 
-  it('delivers the messages of a WebSocket in order', async () => {
+  it('delivers the messages of a WebSocket in order', { tags: ['nightly'] }, async () => {
     const port = await start({});
     await isWritable(port);
     const socket = await openTextSocket(port, '/v3/watch?utf8=true');
@@ -109,7 +109,9 @@ describe('a local deployment under the conditions of the platform', () => {
     socket.close();
   });
 
-  it('loses no write when objects are replaced and calls refused', async () => {
+  it('loses no write when objects are replaced and calls refused', {
+    tags: ['nightly'],
+  }, async () => {
     allowErrors(/the platform replaces the object/);
     const port = await start({ crashIntervalMs: 4_000, overloadProbability: 0.05 });
     await isWritable(port);

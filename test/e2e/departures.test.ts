@@ -1,3 +1,5 @@
+// @module-tag nightly, because these tests wait for minutes.
+
 import { once } from 'node:events';
 import { type ClientRequest, request } from 'node:http';
 import { afterEach, expect, test } from 'vitest';

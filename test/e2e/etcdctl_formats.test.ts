@@ -245,7 +245,7 @@ describe.skipIf(!hasPair)('etcdctl gives the same output in every format', () =>
   });
 });
 
-describe.skipIf(!hasPair)('etcdctl check perf', () => {
+describe.skipIf(!hasPair)('etcdctl check perf', { tags: ['nightly'] }, () => {
   it('finds no errors', async () => {
     // The verdict depends on the load of the machine.
     const { output } = await pair.ours.run(['check', 'perf', '--load', 's']);

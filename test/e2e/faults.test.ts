@@ -107,7 +107,9 @@ describe('a local cluster under faults', () => {
     );
   });
 
-  test('brings a member that missed 1,000 puts up to date after a compaction of the log', async () => {
+  test('brings a member that missed 1,000 puts up to date after a compaction of the log', {
+    tags: ['nightly'],
+  }, async () => {
     const env = { ETCD_SNAPSHOT_COUNT: '100' };
     const first = await workshop.launch({ dataDir, port, env, flags: ['--no-restart'] });
     const before = await currentRevision(endpoint(first, 0));

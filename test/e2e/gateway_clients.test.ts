@@ -1,3 +1,5 @@
+// @module-tag nightly, because these tests wait for minutes.
+
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

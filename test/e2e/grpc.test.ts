@@ -274,7 +274,10 @@ describe('a watch loses and repeats no event', () => {
     await Promise.all(watchers.map((watcher) => watcher.cancel()));
   }, 120_000);
 
-  it('while the gRPC proxy is killed and restarted', async () => {
+  it('while the gRPC proxy is killed and restarted', {
+    tags: ['nightly'],
+    timeout: 120_000,
+  }, async () => {
     // No other process gets the port while the proxy is down.
     const [port = 0] = await freePorts(1, 27_440);
     let proxy = await startProxy(port);
@@ -295,7 +298,7 @@ describe('a watch loses and repeats no event', () => {
     await eventually('all events', 20_000, () => events.length >= total);
     checkAll(events, 'b/', total);
     bridged.close();
-  }, 120_000);
+  });
 });
 
 /** The output of a program that runs to its end. */

@@ -110,7 +110,9 @@ describe('a sleeping cluster', () => {
     session.socket.close();
   });
 
-  it('keeps the totals of its usage, and is active for a moment at most', async () => {
+  it('keeps the totals of its usage, and is active for a moment at most', {
+    tags: ['nightly'],
+  }, async () => {
     await put('awake');
     const scrape = async (): Promise<(series: string) => number> => {
       const text = await (await fetch(`http://${HOST}:${PORT}/metrics`)).text();

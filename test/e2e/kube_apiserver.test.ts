@@ -1,3 +1,5 @@
+// @module-tag nightly, because the program is a large download.
+
 import { generateKeyPairSync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

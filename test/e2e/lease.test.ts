@@ -138,7 +138,7 @@ describe('leases of a local cluster while its leader is killed', () => {
     await expectEnds(leases, 40_000);
   });
 
-  test('survive a restart of all members with their full TTL', async () => {
+  test('survive a restart of all members with their full TTL', { tags: ['nightly'] }, async () => {
     const lease = await grant(5, 0);
     await sleep(1_500);
     await cluster.killEverything();

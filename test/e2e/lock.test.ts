@@ -138,7 +138,9 @@ describe('locks of a local cluster while its members are killed', () => {
     expect((await scan(url, 'lock/')).kvs).toEqual([]);
   });
 
-  test('say why a long wait has failed, in a body that breaks off', async () => {
+  test('say why a long wait has failed, in a body that breaks off', {
+    tags: ['nightly'],
+  }, async () => {
     const url = endpoint(0);
     for (const ID of ['1', '2', '3']) await call(url, '/v3/lease/grant', { TTL: '120', ID });
     const name = encode('lock');

@@ -212,7 +212,9 @@ describe('a local cluster under load', () => {
     await hashAgreement(cluster.endpoints, revision);
   });
 
-  test('adds a member while the others are killed, and then the new one', async () => {
+  test('adds a member while the others are killed, and then the new one', {
+    tags: ['nightly'],
+  }, async () => {
     const cluster = await workshop.launch({ dataDir, port });
     const [first = ''] = cluster.endpoints;
     const before = await currentRevision(first);

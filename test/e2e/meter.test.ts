@@ -1,3 +1,5 @@
+// @module-tag nightly, because platform_rules.test.ts covers the meter.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';

@@ -12,6 +12,7 @@ import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';
 import { conditionsModule } from '../../src/node/tools.ts';
 import { LIMITS_QUERY } from '../../src/shared/api/limit_probes.ts';
 import { platformLimits } from '../../src/shared/config/platform.ts';
+import { nightlyIf } from '../support/cases.ts';
 import { quietBindings } from '../support/deployment.ts';
 import { allowErrors } from '../support/error_logs.ts';
 import { launchMiniflare } from '../support/miniflare.ts';
@@ -125,47 +126,51 @@ it('the Free plan stops at its daily limits', async () => {
   expect(await response.json()).toContain('Exceeded allowed volume of requests');
 });
 
-it.each([
+for (const [kind, size] of [
   ['requests', 1],
   ['rowsWritten', 1],
   ['rowsWritten', 3],
-] as const)(
-  'members that their %s have stopped serve after midnight, in a cluster of %i',
-  async (kind, size) => {
-    allowErrors(/Exceeded allowed/);
-    const dailyShare = 0.003;
-    const members = ['m1', 'm2', 'm3'].slice(0, size).map((name) => `${name}=do://${name}`);
-    const url = await start(
-      { plan: 'free', dailyShare, syncMs: 0 },
-      { ETCD_INITIAL_CLUSTER: members.join() },
-    );
-    const send = (key: string, init: RequestInit = {}) =>
-      fetch(`${url}/v3/keys/${key}`, { ...init, headers: { 'grpc-timeout': '5S' } });
-    const put = (key: string) => send(key, { method: 'PUT', body: key });
-    // The day must not end by itself.
-    await fetch(`${url}/midnight`);
-    await expect.poll(async () => (await put('0')).ok, UNTIL_SERVED).toBe(true);
-    const limit = dailyShare * platformLimits.freeDaily[kind];
-    let last = 0;
-    for (let i = 1; i <= limit; i++) {
-      if (!(await (kind === 'requests' ? send('0') : put(`${i}`))).ok) break;
-      if (kind !== 'requests') last = i;
-    }
-    const bills = (await (await fetch(url + BILL_PATH)).json()) as Record<string, Bill>;
-    expect(Object.values(bills).reduce((sum, bill) => sum + bill[kind], 0)).toBeGreaterThanOrEqual(
-      limit,
-    );
-    expect((await put('refused')).ok).toBe(false);
+] as const) {
+  const when = nightlyIf(kind === 'rowsWritten' && size === 1);
+  it(
+    `members that their ${kind} have stopped serve after midnight, in a cluster of ${size}`,
+    when,
+    async () => {
+      allowErrors(/Exceeded allowed/);
+      const dailyShare = 0.003;
+      const members = ['m1', 'm2', 'm3'].slice(0, size).map((name) => `${name}=do://${name}`);
+      const url = await start(
+        { plan: 'free', dailyShare, syncMs: 0 },
+        { ETCD_INITIAL_CLUSTER: members.join() },
+      );
+      const send = (key: string, init: RequestInit = {}) =>
+        fetch(`${url}/v3/keys/${key}`, { ...init, headers: { 'grpc-timeout': '5S' } });
+      const put = (key: string) => send(key, { method: 'PUT', body: key });
+      // The day must not end by itself.
+      await fetch(`${url}/midnight`);
+      await expect.poll(async () => (await put('0')).ok, UNTIL_SERVED).toBe(true);
+      const limit = dailyShare * platformLimits.freeDaily[kind];
+      let last = 0;
+      for (let i = 1; i <= limit; i++) {
+        if (!(await (kind === 'requests' ? send('0') : put(`${i}`))).ok) break;
+        if (kind !== 'requests') last = i;
+      }
+      const bills = (await (await fetch(url + BILL_PATH)).json()) as Record<string, Bill>;
+      expect(
+        Object.values(bills).reduce((sum, bill) => sum + bill[kind], 0),
+      ).toBeGreaterThanOrEqual(limit);
+      expect((await put('refused')).ok).toBe(false);
 
-    await fetch(`${url}/midnight`);
-    await expect.poll(async () => (await put('next')).ok, UNTIL_SERVED).toBe(true);
-    const { kvs } = (await (await send('?prefix&limit=1000')).json()) as {
-      kvs: { value_utf8: string }[];
-    };
-    const written = Array.from({ length: last + 1 }, (_, i) => `${i}`);
-    expect(kvs.map((kv) => kv.value_utf8)).toEqual(expect.arrayContaining([...written, 'next']));
-  },
-);
+      await fetch(`${url}/midnight`);
+      await expect.poll(async () => (await put('next')).ok, UNTIL_SERVED).toBe(true);
+      const { kvs } = (await (await send('?prefix&limit=1000')).json()) as {
+        kvs: { value_utf8: string }[];
+      };
+      const written = Array.from({ length: last + 1 }, (_, i) => `${i}`);
+      expect(kvs.map((kv) => kv.value_utf8)).toEqual(expect.arrayContaining([...written, 'next']));
+    },
+  );
+}
 
 /** The bill of the first member by its own meter, and from outside. */
 async function billsOf(url: string): Promise<[Bill, Bill]> {
@@ -187,35 +192,38 @@ async function billsOf(url: string): Promise<[Bill, Bill]> {
   return [own, bills['edgetcd/m1'] as Bill];
 }
 
-it.each([
+for (const [shape, members] of [
   ['one member', 'm1=do://m1'],
   ['three members', 'm1=do://m1,m2=do://m2,m3=do://m3'],
-])('the meter of %s agrees with a bill that is counted from outside', async (_, members) => {
-  const url = await start(
-    { syncMs: 0 },
-    { ETCD_INITIAL_CLUSTER: members, EDGETCD_QUIESCE_AFTER: '1000' },
-  );
-  using etcd = new Etcd({ endpoints: [url] });
-  using session = new Etcd({ endpoints: [url], transport: 'session', webSocket: openWebSocket });
-  // A member cannot count the time in which its module loads, which is long on a busy machine.
-  await etcd.put('first');
-  // The first scrape loads modules too, between the readings of the two meters.
-  await billsOf(url);
-  const [ownAtStart, outsideAtStart] = await billsOf(url);
-  // Bursts with sleep in between, and leases that end by an alarm.
-  for (let burst = 0; burst < 2; burst++) {
-    for (let i = 0; i < 20; i++) await etcd.put(`k${i}`, (await session.get(`k${i}`)) ?? 'v');
-    await etcd.call('/v3/lease/grant', { TTL: 2 });
-    await sleep(4_000);
-  }
-  await sleep(members.includes(',') ? 6_000 : 0);
-  const [own, outside] = await billsOf(url);
-  own.activeSeconds -= ownAtStart.activeSeconds;
-  outside.activeSeconds -= outsideAtStart.activeSeconds;
-  for (const [kind, counted] of Object.entries(outside)) {
-    const metered = own[kind as keyof Bill];
-    const figures = `${kind}: ${metered}, and ${counted} from outside`;
-    expect.soft(Math.abs(metered / counted - 1), figures).toBeLessThan(0.1);
-  }
-  expect.assertions(4);
-});
+] as const) {
+  const when = nightlyIf(shape === 'three members');
+  it(`the meter of ${shape} agrees with a bill that is counted from outside`, when, async () => {
+    const url = await start(
+      { syncMs: 0 },
+      { ETCD_INITIAL_CLUSTER: members, EDGETCD_QUIESCE_AFTER: '1000' },
+    );
+    using etcd = new Etcd({ endpoints: [url] });
+    using session = new Etcd({ endpoints: [url], transport: 'session', webSocket: openWebSocket });
+    // A member cannot count the time in which its module loads, which is long on a busy machine.
+    await etcd.put('first');
+    // The first scrape loads modules too, between the readings of the two meters.
+    await billsOf(url);
+    const [ownAtStart, outsideAtStart] = await billsOf(url);
+    // Bursts with sleep in between, and leases that end by an alarm.
+    for (let burst = 0; burst < 2; burst++) {
+      for (let i = 0; i < 20; i++) await etcd.put(`k${i}`, (await session.get(`k${i}`)) ?? 'v');
+      await etcd.call('/v3/lease/grant', { TTL: 2 });
+      await sleep(4_000);
+    }
+    await sleep(members.includes(',') ? 6_000 : 0);
+    const [own, outside] = await billsOf(url);
+    own.activeSeconds -= ownAtStart.activeSeconds;
+    outside.activeSeconds -= outsideAtStart.activeSeconds;
+    for (const [kind, counted] of Object.entries(outside)) {
+      const metered = own[kind as keyof Bill];
+      const figures = `${kind}: ${metered}, and ${counted} from outside`;
+      expect.soft(Math.abs(metered / counted - 1), figures).toBeLessThan(0.1);
+    }
+    expect.assertions(4);
+  });
+}

@@ -122,10 +122,12 @@ describe('a proxy for a local cluster', () => {
   });
 
   clientSuite('fetch through a proxy', () => new Etcd({ endpoints: proxy }));
-  clientSuite(
-    'a session through a proxy',
-    () => new Etcd({ endpoints: proxy, transport: 'session', webSocket: openWebSocket }),
-  );
+  describe('with a WebSocket', { tags: ['nightly'] }, () => {
+    clientSuite(
+      'a session through a proxy',
+      () => new Etcd({ endpoints: proxy, transport: 'session', webSocket: openWebSocket }),
+    );
+  });
 
   test('loses nothing while members are killed in turn', async () => {
     // Closed clients leave their leases. Each deletes a key when it expires, which is a revision.
@@ -186,7 +188,7 @@ describe('a proxy for a local cluster', () => {
   );
 });
 
-describe.skipIf(withoutEtcd)('a proxy for three real etcd members', () => {
+describe.skipIf(withoutEtcd)('a proxy for three real etcd members', { tags: ['nightly'] }, () => {
   const workshop = new Workshop();
   afterEach(() => workshop.clear());
 

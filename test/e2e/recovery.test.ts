@@ -134,7 +134,10 @@ afterAll(async () => {
 
 let written: string[] = [];
 
-test('the manual brings a cluster with authentication back from one of three machines', async () => {
+test('the manual brings a cluster with authentication back from one of three machines', {
+  tags: ['nightly'],
+  timeout: 300_000,
+}, async () => {
   const [m1, m2, m3] = machines;
   await Promise.all(machines.map((machine) => ready(machine.start())));
   const writer = m2.client;
@@ -180,9 +183,12 @@ test('the manual brings a cluster with authentication back from one of three mac
   expect(await m1.client.get('new').string()).toBe('1');
   const stranger = await runEdgetcd(m1.host.url, ['get', 'k/0']);
   expect(stranger.errors).toContain('user name is empty');
-}, 300_000);
+});
 
-test("etcd's runbook restores that snapshot on three machines", async () => {
+test("etcd's runbook restores that snapshot on three machines", {
+  tags: ['nightly'],
+  timeout: 300_000,
+}, async () => {
   await Promise.all(hosts.map((host) => host.kill()));
   const founders = machines.map(({ name, address }) => `${name}=http://${address}:2380`);
   for (const machine of machines) {
@@ -200,9 +206,12 @@ test("etcd's runbook restores that snapshot on three machines", async () => {
   const [m1, , m3] = machines;
   expect(await m1.client.cluster.memberList()).toHaveLength(3);
   expect([await keysAt(m3), await m3.client.get('new').string()]).toEqual([written, null]);
-}, 300_000);
+});
 
-test('--force-new-cluster makes a restored founder serve without the others', async () => {
+test('--force-new-cluster makes a restored founder serve without the others', {
+  tags: ['nightly'],
+  timeout: 300_000,
+}, async () => {
   await Promise.all(hosts.map((host) => host.kill()));
   const [m1] = machines;
   rmSync(m1.dataDir, { recursive: true });
@@ -213,4 +222,4 @@ test('--force-new-cluster makes a restored founder serve without the others', as
   await ready(m1.start({ ETCD_FORCE_NEW_CLUSTER: 'true' }));
   expect(await m1.client.cluster.memberList()).toMatchObject([{ name: 'm1' }]);
   expect(await keysAt(m1)).toEqual(written);
-}, 300_000);
+});

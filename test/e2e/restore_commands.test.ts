@@ -1,3 +1,5 @@
+// @module-tag nightly, because restore_in_place.test.ts covers restores.
+
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';

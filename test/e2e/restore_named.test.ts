@@ -14,6 +14,7 @@ import { META_KEY } from '../../src/server/state/meta.ts';
 import { SnapshotWriter } from '../../src/server/state/snapshot.ts';
 import { RESTORED_REVISION_MAX } from '../../src/shared/config/restore.ts';
 import { must } from '../../src/shared/lib/assert.ts';
+import { nightlyIf } from '../support/cases.ts';
 import { bundledDeployment } from '../support/deployment.ts';
 import { launchMiniflare } from '../support/miniflare.ts';
 import { Single } from '../support/state/single.ts';
@@ -127,38 +128,40 @@ describe.concurrent('without a quorum, the operator saves the one member that ru
     { kind: 'its own', name: null },
     { kind: 'a named', name: 'survivor' },
   ];
-  it.for(kinds)('of $kind cluster', async ({ name }, { expect }) => {
-    const cluster = new Named(name);
-    if (name !== null) await cluster.send('PUT', '', { members: 3 });
-    const as = (args: readonly string[], token = name === null ? '' : TOKEN) => {
-      const login = token ? ['--token', token] : ['--user', `root:${PASSWORD}`];
-      return runEdgetcd(cluster.url, [...args, ...login, '--command-timeout=60s']);
-    };
-    const putLarge = async () => (await as(['put', 'large', 'x'.repeat(1_000_000)])).code === 0;
-    await eventually('authentication is on', 60_000, putLarge);
-    const file = join(workshop.dataDir(), 'backup.db');
-    expect(await as(['snapshot', file], TOKEN)).toMatchObject({ code: 0, errors: '' });
-    expect(await as(['put', 'last', 'acknowledged'])).toMatchObject({ code: 0 });
+  for (const { kind, name } of kinds) {
+    it(`of ${kind} cluster`, nightlyIf(name !== null), async ({ expect }) => {
+      const cluster = new Named(name);
+      if (name !== null) await cluster.send('PUT', '', { members: 3 });
+      const as = (args: readonly string[], token = name === null ? '' : TOKEN) => {
+        const login = token ? ['--token', token] : ['--user', `root:${PASSWORD}`];
+        return runEdgetcd(cluster.url, [...args, ...login, '--command-timeout=60s']);
+      };
+      const putLarge = async () => (await as(['put', 'large', 'x'.repeat(1_000_000)])).code === 0;
+      await eventually('authentication is on', 60_000, putLarge);
+      const file = join(workshop.dataDir(), 'backup.db');
+      expect(await as(['snapshot', file], TOKEN)).toMatchObject({ code: 0, errors: '' });
+      expect(await as(['put', 'last', 'acknowledged'])).toMatchObject({ code: 0 });
 
-    // A restore that stops two members ends the quorum.
-    const [{ members } = { members: [] }] = await cluster.members();
-    const stop = { step: 'stop', id: '0'.repeat(32) };
-    for (const member of ['m2', 'm3']) await cluster.step(member, stop, JSON.stringify(members));
-    await eventually('m2 and m3 have stopped', 30_000, async () => {
-      const statuses = await cluster.members();
-      return statuses.filter(({ stoppedBy }) => stoppedBy.length > 0).length === 2;
+      // A restore that stops two members ends the quorum.
+      const [{ members } = { members: [] }] = await cluster.members();
+      const stop = { step: 'stop', id: '0'.repeat(32) };
+      for (const member of ['m2', 'm3']) await cluster.step(member, stop, JSON.stringify(members));
+      await eventually('m2 and m3 have stopped', 30_000, async () => {
+        const statuses = await cluster.members();
+        return statuses.filter(({ stoppedBy }) => stoppedBy.length > 0).length === 2;
+      });
+      const saved = await as(['snapshot', file, '--member', 'm1'], TOKEN);
+      expect(saved.errors).toMatch(/^No quorum has confirmed this state. It has all that m1 had/);
+      const stopped = await as(['snapshot', `${file}2`, '--member', 'm2'], TOKEN);
+      expect(stopped.errors).toMatch(/all that m2 had stored/);
+      expect(await as(['snapshot', file], TOKEN)).toMatchObject({ code: 0 });
+
+      const snapshot = openSnapshot(file, false);
+      await cluster.restore(snapshot).finally(() => snapshot.close());
+      expect((await as(['get', 'last', '--print-value-only'])).output).toBe('acknowledged\n');
+      expect((await as(['get', 'large', '--print-value-only'])).output).toHaveLength(1_000_001);
     });
-    const saved = await as(['snapshot', file, '--member', 'm1'], TOKEN);
-    expect(saved.errors).toMatch(/^No quorum has confirmed this state. It has all that m1 had/);
-    const stopped = await as(['snapshot', `${file}2`, '--member', 'm2'], TOKEN);
-    expect(stopped.errors).toMatch(/all that m2 had stored/);
-    expect(await as(['snapshot', file], TOKEN)).toMatchObject({ code: 0 });
-
-    const snapshot = openSnapshot(file, false);
-    await cluster.restore(snapshot).finally(() => snapshot.close());
-    expect((await as(['get', 'last', '--print-value-only'])).output).toBe('acknowledged\n');
-    expect((await as(['get', 'large', '--print-value-only'])).output).toHaveLength(1_000_001);
-  });
+  }
 });
 
 describe('a named cluster', () => {

@@ -148,7 +148,9 @@ describe('the systemd unit', () => {
     return allPlaced(environment, [...places, ['/var/lib/edgetcd', workshop.dataDir()]]);
   }
 
-  test('runs three members on three machines, which survive a failure and a replacement', async () => {
+  test('runs three members on three machines, which survive a failure and a replacement', {
+    tags: ['nightly'],
+  }, async () => {
     const ports = await freePorts(6, PORTS);
     const network = machines.flatMap((machine, i): Place[] => [
       [`//${machine}:2379`, `//127.0.0.1:${ports[2 * i]}`],

@@ -44,7 +44,10 @@ async function fill(url: string, count: number): Promise<void> {
 }
 
 describe('a snapshot', () => {
-  it('of 100,000 keys restores a cluster with the same keys, leases and alarms', async () => {
+  it('of 100,000 keys restores a cluster with the same keys, leases and alarms', {
+    tags: ['nightly'],
+    timeout: 180_000,
+  }, async () => {
     const dataDir = workshop.dataDir();
     const cluster = await workshop.launch({ dataDir, port: await freeFirstPort() });
     const url = must(cluster.endpoints[0], 'an endpoint');
@@ -95,7 +98,7 @@ describe('a snapshot', () => {
     const before = await ids(must(predecessor.endpoints[0], 'an endpoint'));
     const after = await ids(successorUrl);
     expect(new Set([...before, ...after]).size).toBe(8);
-  }, 180_000);
+  });
 
   it('that is truncated or modified is rejected without leaving files', async () => {
     const cluster = await workshop.launch({

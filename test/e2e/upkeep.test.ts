@@ -44,7 +44,10 @@ async function alarms(url: string): Promise<readonly Alarm[]> {
 }
 
 describe('a full database', () => {
-  it('rejects writes, and accepts them again after compact, defragment and disarm', async () => {
+  it('rejects writes, and accepts them again after compact, defragment and disarm', {
+    tags: ['nightly'],
+    timeout: 120_000,
+  }, async () => {
     const quota = 8 * 1024 * 1024;
     const cluster = await workshop.launch({
       dataDir: workshop.dataDir(),
@@ -86,7 +89,7 @@ describe('a full database', () => {
     expect(await alarms(other)).toEqual([]);
     for (let i = 0; i < 10; i++) await put(url, `key${i % 4}`, value);
     await grant();
-  }, 120_000);
+  });
 });
 
 describe('a corrupt row', () => {
@@ -131,7 +134,10 @@ describe('a corrupt row', () => {
 });
 
 describe('data of an earlier release', () => {
-  it('is not modified, and npm start explains how to proceed', async () => {
+  it('is not modified, and npm start explains how to proceed', {
+    tags: ['nightly'],
+    timeout: 150_000,
+  }, async () => {
     const dataDir = workshop.dataDir();
     const port = await freeFirstPort();
     const first = await workshop.launch({ dataDir, port });
@@ -168,11 +174,14 @@ describe('data of an earlier release', () => {
     expect(await health(must(damaged.endpoints[2], 'an endpoint'))).toMatch(/is damaged/);
     expect(await get(must(damaged.endpoints[0], 'an endpoint'), 'kept')).toBe('yes');
     expect(damaged.output).not.toMatch(/m3 .*starting again/);
-  }, 150_000);
+  });
 });
 
 describe('automatic compaction', () => {
-  it('removes revisions older than its retention, also after the leader is killed', async () => {
+  it('removes revisions older than its retention, also after the leader is killed', {
+    tags: ['nightly'],
+    timeout: 90_000,
+  }, async () => {
     const cluster = await workshop.launch({
       dataDir: workshop.dataDir(),
       port: await freeFirstPort(),
@@ -192,5 +201,5 @@ describe('automatic compaction', () => {
     const at = await leaderAmong(cluster.endpoints);
     await cluster.killAndAwaitReturn(must(cluster.names[at], 'a leader'));
     await writeUntilAbove(await compacted());
-  }, 90_000);
+  });
 });

@@ -102,7 +102,9 @@ describe('the v2 API of a local cluster', () => {
     expect(indices).toEqual([...new Set(indices)].sort((a, b) => a - b));
   });
 
-  test('keeps its tree and expires keys with a TTL after all members are killed', async () => {
+  test('keeps its tree and expires keys with a TTL after all members are killed', {
+    tags: ['nightly'],
+  }, async () => {
     const cluster = await workshop.launch({ dataDir, port });
     for (let i = 0; i < 30; i++) {
       const path = `/d${i % 3}/f${i}`;

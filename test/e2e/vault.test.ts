@@ -1,3 +1,5 @@
+// @module-tag nightly, because the program is a large download.
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';

@@ -72,7 +72,9 @@ describe('watchers of a local cluster', () => {
     expect(watchers.every(({ streams }) => streams > 1)).toBe(true);
   });
 
-  test('continue at a member that was paused during a compaction of the log', async () => {
+  test('continue at a member that was paused during a compaction of the log', {
+    tags: ['nightly'],
+  }, async () => {
     const env = { ETCD_SNAPSHOT_COUNT: '50' };
     const cluster = await workshop.launch({ dataDir, port, env });
     const before = await currentRevision(endpoint(cluster, 0));

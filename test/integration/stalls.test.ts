@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { Etcd } from '../../src/client/index.ts';
 import { must } from '../../src/shared/lib/assert.ts';
+import { nightlyIf } from '../support/cases.ts';
 import { OPERATOR_TOKEN } from '../support/testing/site.ts';
 import type { SlowSite } from '../support/testing/slow_site.ts';
 import { founded, putsAndGets, run, STALL_MS } from '../support/testing/stalls.ts';
@@ -24,47 +25,56 @@ function post({ site }: SlowSite, path: string, body: object, headers = {}): Pro
 describe.each(['fetch', 'session'] as const)('by %s', (transport) => {
   const gapMsMax = transport === 'fetch' ? GAP_MS_MAX : SESSION_GAP_MS_MAX;
 
-  it.each([0, 1, 2])('a lock and its app outlast a stall of member %i', (place) =>
-    run({ variables: CLOSED }, async (slow) => {
-      const { etcd, members } = await founded(slow, { ...ROOT, transport });
-      const lock = await slow.site
-        .client({ ...ROOT, transport })
-        .lock('lock')
-        .ttl(10)
-        .acquire();
-      slow.stall(members[place] ?? '', STALL_MS);
-      expect(await slow.gapMs(STALL_MS + 12_000, putsAndGets(etcd))).toBeLessThan(gapMsMax);
-      expect(lock.signal.aborted).toBe(false);
-      expect(await etcd.getAll().prefix('lock').count()).toBe(1);
-    }),
-  );
+  for (const place of [0, 1, 2]) {
+    const when = nightlyIf(transport === 'fetch' && place > 0);
+    it(`a lock and its app outlast a stall of member ${place}`, when, () =>
+      run({ variables: CLOSED }, async (slow) => {
+        const { etcd, members } = await founded(slow, { ...ROOT, transport });
+        const lock = await slow.site
+          .client({ ...ROOT, transport })
+          .lock('lock')
+          .ttl(10)
+          .acquire();
+        slow.stall(members[place] ?? '', STALL_MS);
+        expect(await slow.gapMs(STALL_MS + 12_000, putsAndGets(etcd))).toBeLessThan(gapMsMax);
+        expect(lock.signal.aborted).toBe(false);
+        expect(await etcd.getAll().prefix('lock').count()).toBe(1);
+      }),
+    );
+  }
 
-  it.each([0, 2])('so they do in a named cluster, at member %i', (place) =>
-    run({ variables: CLOSED }, async (slow) => {
-      const headers = { authorization: `Bearer ${OPERATOR_TOKEN}` };
-      const init = { method: 'PUT', body: '{"members":3}', headers };
-      expect((await slow.site.binding.fetch('http://etcd/clusters/a', init)).ok).toBe(true);
-      const options = { ...ROOT, transport, cluster: 'a' };
-      const { etcd, members } = await founded(slow, options);
-      const lock = await slow.site.client(options).lock('lock').ttl(10).acquire();
-      slow.stall(members[place] ?? '', STALL_MS);
-      expect(await slow.gapMs(STALL_MS + 12_000, putsAndGets(etcd))).toBeLessThan(gapMsMax);
-      expect(lock.signal.aborted).toBe(false);
-    }),
-  );
+  for (const place of [0, 2]) {
+    const when = nightlyIf(place > 0);
+    it(`so they do in a named cluster, at member ${place}`, when, () =>
+      run({ variables: CLOSED }, async (slow) => {
+        const headers = { authorization: `Bearer ${OPERATOR_TOKEN}` };
+        const init = { method: 'PUT', body: '{"members":3}', headers };
+        expect((await slow.site.binding.fetch('http://etcd/clusters/a', init)).ok).toBe(true);
+        const options = { ...ROOT, transport, cluster: 'a' };
+        const { etcd, members } = await founded(slow, options);
+        const lock = await slow.site.client(options).lock('lock').ttl(10).acquire();
+        slow.stall(members[place] ?? '', STALL_MS);
+        expect(await slow.gapMs(STALL_MS + 12_000, putsAndGets(etcd))).toBeLessThan(gapMsMax);
+        expect(lock.signal.aborted).toBe(false);
+      }),
+    );
+  }
 
-  it.each([0, 2])('a lock without other calls outlasts a stall of member %i', (place) =>
-    run({}, async (slow) => {
-      const { etcd, members } = await founded(slow, { transport });
-      const lock = await etcd.lock('lock').ttl(10).acquire();
-      await slow.sleep(15_000);
-      slow.stall(members[place] ?? '', STALL_MS);
-      await slow.site.client().put('key', 'the write that stalls');
-      await slow.sleep(STALL_MS + 12_000);
-      expect(lock.signal.aborted).toBe(false);
-      expect(await etcd.getAll().prefix('lock').count()).toBe(1);
-    }),
-  );
+  for (const place of [0, 2]) {
+    const when = nightlyIf(transport === 'fetch' && place > 0);
+    it(`a lock without other calls outlasts a stall of member ${place}`, when, () =>
+      run({}, async (slow) => {
+        const { etcd, members } = await founded(slow, { transport });
+        const lock = await etcd.lock('lock').ttl(10).acquire();
+        await slow.sleep(15_000);
+        slow.stall(members[place] ?? '', STALL_MS);
+        await slow.site.client().put('key', 'the write that stalls');
+        await slow.sleep(STALL_MS + 12_000);
+        expect(lock.signal.aborted).toBe(false);
+        expect(await etcd.getAll().prefix('lock').count()).toBe(1);
+      }),
+    );
+  }
 
   it.each([0, 1])('a waiter gets the lock while member %i stalls, and leaves no key', (place) =>
     run({}, async (slow) => {

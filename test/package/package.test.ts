@@ -74,12 +74,12 @@ beforeAll(() => {
   tarball = join(checkout, ...readdirSync(checkout));
 });
 
-const specs = {
-  'from a tarball': () => tarball,
-  'from a git repository': () => `git+file://${root}`,
-};
+describe('the package from a tarball', () => packageSuite('from a tarball', () => tarball));
+describe('the package from a git repository', { tags: ['nightly'] }, () =>
+  packageSuite('from a git repository', () => `git+file://${root}`),
+);
 
-describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
+function packageSuite(source: string, specOf: () => string): void {
   let directory = '';
   beforeAll(() => {
     directory = install(source.replaceAll(' ', '-'), specOf());
@@ -217,14 +217,14 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
     expect(stored).toContain('do');
     expect(stored).not.toContain('observability');
   });
-});
+}
 
 it.each([
   ['npm', 'npm@12'],
   ['pnpm', 'pnpm@12'],
   ['Yarn', '@yarnpkg/cli-dist@4'],
   ['Bun', 'bun@1'],
-])('%s installs the package as the manual says', (name, spec) => {
+])('%s installs the package as the manual says', { tags: ['nightly'] }, (name, spec) => {
   const row = new RegExp(`^\\| ${name} \\| \`(.*?)\``, 'm').exec(read('docs/guide/embedding.md'));
   const [command = '', ...args] = must(row?.[1], 'the manual has a command').split(' ');
   const manager = join(install(`manager-${name}`, spec), 'node_modules', '.bin', command);

@@ -1,3 +1,5 @@
+// @module-tag nightly, because other files make these checks in other shapes.
+
 import type { Miniflare } from 'miniflare';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
