@@ -4,6 +4,13 @@
  */
 export const BINDING_TARGET: unique symbol = Symbol.for('edgetcd.target');
 
+export interface BindingTarget {
+  /** What all copies and proxies of the Worker's env have in common: the members' namespace. */
+  readonly env: object;
+  /** Its JSON tells the clusters in that namespace apart. */
+  readonly cluster: unknown;
+}
+
 export interface TargetedBinding {
-  readonly [BINDING_TARGET]?: { readonly env: object; readonly cluster: string | null };
+  readonly [BINDING_TARGET]?: BindingTarget;
 }
