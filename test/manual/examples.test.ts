@@ -8,9 +8,16 @@ import { isWorker, LANGUAGES, Reader, SHAPES } from './reader.ts';
 
 /** The languages of blocks that show output or settings. */
 const DATA = ['', 'text', 'json', 'jsonc', 'toml'];
-const REFERENCE = ['api', 'clusters', 'command-line', 'import', 'reads', 'records', 'watches'].map(
-  (name) => `docs/reference/${name}.md`,
-);
+const REFERENCE = [
+  'api',
+  'clusters',
+  'command-line',
+  'errors',
+  'import',
+  'reads',
+  'records',
+  'watches',
+].map((name) => `docs/reference/${name}.md`);
 const workshop = new Workshop();
 let reader: Reader;
 
@@ -74,7 +81,7 @@ it.each(SHAPES)('an example fails in a Worker that is %s', async (shape) => {
 });
 
 it('the check of the limit on invocations passes where nothing enforces it', async () => {
-  const page = 'docs/operation/cloudflare.md';
+  const page = 'docs/reference/limits.md';
   const [check] = examplesOf(page).filter(({ code }) => isWorker(code));
-  expect(check && (await reader.runInWorker(check, page, 'bound'))).toBe('40 calls passed');
+  expect(check && (await reader.runInWorker(check, page, 'bound'))).toBe('100 calls passed');
 });

@@ -57,6 +57,13 @@ export function anchorsOf(markdown: string): string[] {
   });
 }
 
+/** The text below a heading of the second level, with its subsections. */
+export function sectionOf(markdown: string, title: string): string {
+  const section = markdown.split(/^## /m).find((each) => each.startsWith(`${title}\n`));
+  if (section === undefined) throw new Error(`no section has the title ${title}`);
+  return section;
+}
+
 /** The targets of links and images outside of code. */
 export function linksOf(markdown: string): string[] {
   const prose = markdown.replace(BLOCK, '').replace(/`[^`]*`/g, 'code');
