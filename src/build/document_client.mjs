@@ -158,6 +158,8 @@ const isValue = (symbol) => (symbol.flags & ts.SymbolFlags.Value) !== 0;
 const sorted = [...new Set([...symbols, ...symbols.flatMap(basesOf)])].sort((a, b) =>
   a.name < b.name ? -1 : 1,
 );
+const isFirst = ({ name }) => name === 'Etcd' || name === 'EtcdOptions';
+const others = sorted.filter((symbol) => !isFirst(symbol));
 const sections = (title, list) =>
   [`## ${title}`, '', ...list.map((symbol) => sectionOf(symbol))].join('\n');
 
@@ -167,13 +169,14 @@ const text = [
   'Every export of `edgetcd/client`, and their base classes. `npm run document:client` generates this page from the source.',
   'For an introduction, see [the guide](../guide/client.md).',
   '',
-  'A call that fails throws an `EtcdError`. A bare `options?` is `CallOptions`, a method without a return',
+  'A call that fails throws an [`EtcdError`](errors.md). A bare `options?` is `CallOptions`, a method without a return',
   'type returns its builder, and fields and arrays are read-only.',
   '',
-  sections('Classes and constants', sorted.filter(isValue)),
+  sections('The client', sorted.filter(isFirst)),
+  sections('Classes and constants', others.filter(isValue)),
   sections(
     'Types',
-    sorted.filter((symbol) => !isValue(symbol)),
+    others.filter((symbol) => !isValue(symbol)),
   ),
 ].join('\n');
 
