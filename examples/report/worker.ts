@@ -27,8 +27,8 @@ export class ReportStore extends DurableObject {
 
 export default {
   /** Cron triggers start the job at least once, and sometimes twice. */
-  async scheduled({ scheduledTime }, env) {
-    const etcd = new Etcd({ binding: gateway.binding(env, { role: 'root' }) });
+  async scheduled({ scheduledTime }, env, context) {
+    const etcd = new Etcd({ binding: gateway.binding(env, { role: 'root', context }) });
     const day = new Date(scheduledTime).toISOString().slice(0, 10);
     console.log(`${day}: ${await report(etcd, env.REPORTS.getByName('reports'), day)}`);
   },
