@@ -13,7 +13,7 @@ import { atMember, DOORS, nearReads } from './doors.ts';
 import { CALLER_RULES, LIMIT_RULES, type Situation } from './rules.ts';
 import { OPERATOR_TOKEN, Site } from './site.ts';
 
-/** Sends every rule through every door: docs/internals/development.md. */
+/** Sends every rule through every door: docs/internals/testing.md. */
 
 /** A user who has lost a right may use it for the bound of its reads. */
 const BOUND_MS = 1_000;

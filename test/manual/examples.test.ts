@@ -4,7 +4,7 @@ import { blocksOf, pagesIn, read } from './markdown.ts';
 import { hasCluster } from './production.ts';
 import { isWorker, LANGUAGES, Reader, SHAPES } from './reader.ts';
 
-/** Runs the examples of the manual: see docs/internals/development.md. */
+/** Runs the examples of the manual: see docs/internals/testing.md. */
 
 /** The languages of blocks that show output or settings. */
 const DATA = ['', 'text', 'json', 'jsonc', 'toml'];

@@ -23,7 +23,7 @@ export interface Block {
   readonly line: number;
   readonly language: string;
   readonly code: string;
-  /** The comments in front of the block: see docs/internals/development.md. */
+  /** The comments in front of the block: see docs/internals/testing.md. */
   readonly directives: Readonly<Partial<Record<Directive, string>>>;
 }
 

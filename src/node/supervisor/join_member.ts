@@ -72,7 +72,7 @@ async function registerMember(
   const object = peers.find(([, at]) => !/^https?:/.test(at));
   if (object) {
     throw new StartError(
-      `the members are objects of one deployment (${object[1]}): see docs/operation/cloudflare.md`,
+      `the members are objects of one deployment (${object[1]}): see docs/operation/maintenance.md`,
     );
   }
   const cluster = variables['EDGETCD_CLUSTER'] || defaults.clusterName;

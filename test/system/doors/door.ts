@@ -79,7 +79,7 @@ const OPEN_CODES: readonly number[] = [
 ];
 
 /**
- * The table of failed requests in docs/reference/guarantees.md, as a user reads it. The test does
+ * The table of failed requests in docs/reference/errors.md, as a user reads it. The test does
  * not import the product's rule, because it checks that rule.
  */
 function saysNotDone(code: number, message: string): boolean {

@@ -4,7 +4,7 @@ import { Code } from './client_errors.ts';
 /**
  * A request is done, is not done, or has an unknown outcome. Only its response proves that it is
  * done. This module decides between the other two for every failure, and so whether a gateway, a
- * bridge, a proxy or a client may send the request again (docs/reference/guarantees.md).
+ * bridge, a proxy or a client may send the request again (docs/reference/errors.md).
  */
 
 /**
