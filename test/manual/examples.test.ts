@@ -38,7 +38,7 @@ const examplesOf = (page: string) =>
 /** It compacts the history that the examples of other pages read. */
 const LAST = 'docs/guide/concepts.md';
 const guide = pagesIn('docs/guide').filter((page) => page !== LAST);
-const pages = ['README.md', ...guide, ...REFERENCE, LAST];
+const pages = ['README.md', ...guide, ...REFERENCE, 'docs/operation/older-releases.md', LAST];
 
 describe.each(pages.filter((page) => examplesOf(page).length > 0))('%s', (page) => {
   beforeAll(() => reader.startPage());
