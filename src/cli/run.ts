@@ -28,7 +28,8 @@ export async function run(argv: readonly string[], streams = streamsOf()): Promi
   const isLikeEtcd = ['local', 'operator'].includes(kindOf(found));
   const started: { task?: Task } = {};
   try {
-    if ((isLikeEtcd || 'group' in found) && argv.some((arg) => /^--?version$/.test(arg))) {
+    const hasOurVersion = 'group' in found || (isLikeEtcd && found.name !== 'wrangler');
+    if (hasOurVersion && argv.some((arg) => /^--?version$/.test(arg))) {
       streams.out.line(`edgetcd ${release()}, compatible with etcd ${ETCD_VERSION}`);
       return 0;
     }
