@@ -67,6 +67,11 @@ export class Task implements Parsed, Streams {
     return target;
   }
 
+  /** For a command that saves data: a job must not back up another cluster unnoticed. */
+  announceLogin(): void {
+    if (this.target.access.name && !this.line.has('endpoints')) this.target.announce();
+  }
+
   get hasWritten(): boolean {
     return this.#target?.hasWritten === true;
   }
