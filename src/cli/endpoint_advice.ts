@@ -64,7 +64,7 @@ export async function adviceOnEndpoint(target: Target): Promise<Failure | null> 
   if (/"etcdserver"|"code":\d+,"message"|"message":"edgetcd: /.test(reply.text)) return null;
   const route = await findOwnerRoute(target, url);
   if (route !== null) {
-    const way = `its gateway is at ${route}: run \`npx edgetcd login ${route} --as prod\``;
+    const way = `its gateway is at ${route}: run \`npx edgetcd login ${route} --as prod --here\``;
     return new Failure(`${url} is an app, and ${way}`);
   }
   const said = `${reply.status} ${visible(reply.text.slice(0, SHOWN_CHARS).trim())}`.trim();

@@ -1,13 +1,14 @@
 import { dirname } from 'node:path';
 import type { RunningDev } from '../../src/cli/dev_server.ts';
 import { type Choice, chooseTarget, type Flags } from '../../src/cli/logins/choose_target.ts';
-import type { Logins, Profile } from '../../src/cli/logins/login.ts';
+import { confinedIn, withConfined, withPlain } from '../../src/cli/logins/confined.ts';
+import type { ConfinedLogin, Logins, Profile, SavedHere } from '../../src/cli/logins/login.ts';
 import {
   fileOf,
   loginsIn,
   merged,
   type ProfilesFile,
-  withLogin,
+  type Saved,
   withoutLogin,
 } from '../../src/cli/logins/profiles.ts';
 import type { Place, Project } from '../../src/cli/logins/project.ts';
@@ -24,6 +25,8 @@ export class Machine {
   readonly #devs: RunningDev[] = [];
   #shared: ProfilesFile = {};
   #copy: ProfilesFile = {};
+  #here: readonly SavedHere[] = [];
+  #confined: ConfinedLogin[] | undefined;
   #logins: Logins | undefined;
   readonly #places = new Map<string, Place>();
 
@@ -35,9 +38,17 @@ export class Machine {
   readonly #projectIn = (folder: string): Project | null =>
     this.#place(folder).projects.find((each) => each.folder === folder) ?? null;
 
+  readonly #readers = {
+    projectIn: this.#projectIn,
+    markOf: (folder: string) => this.#folders.get(folder) ?? null,
+    workersBeside: (folder: string) =>
+      [...this.#folders.keys()]
+        .flatMap((each) => this.#projectIn(each) ?? [])
+        .filter(({ repository }) => repository && repository === this.#place(folder).repository),
+  };
+
   #place(folder: string): Place {
-    const projectIn = this.#projectIn;
-    if (folder === '/') return { folder, repository: null, projects: [], projectIn };
+    if (folder === '/') return { folder, repository: null, projects: [], ...this.#readers };
     const known = this.#places.get(folder);
     if (known) return known;
     const [above, own = {}] = [this.#place(dirname(folder)), this.#folders.get(folder)];
@@ -46,7 +57,7 @@ export class Machine {
     const projects = own.worker ? [{ hasMembers: false, ...own, ...where }] : [];
     const around = own.hasMembers ? [] : above.projects;
     const isHome = folder === '/me';
-    const place = { ...where, isHome, projects: [...projects, ...around], projectIn };
+    const place = { ...where, isHome, projects: [...projects, ...around], ...this.#readers };
     this.#places.set(folder, place);
     return place;
   }
@@ -55,16 +66,20 @@ export class Machine {
     const projectIn = this.#projectIn;
     const logins = () => (this.#logins ??= loginsIn(merged(this.#shared, this.#copy), projectIn));
     const devs = () => this.#devs;
-    return chooseTarget(flags, { place: this.#place(folder), logins, devs });
+    const place = this.#place(folder);
+    const confined = () => (this.#confined ??= confinedIn(this.#here, place));
+    return chooseTarget(flags, { place, logins, confined, devs });
   }
 
-  /** Such as `login FOLDER URL [NAME]`, or that with a release for the first word. */
+  /** Such as `login FOLDER URL [NAME]`, or that with `here` or a release for the first word. */
   do(step: string, more: Partial<Profile> = {}): void {
     const [verb = '', folder = '', word = '', name = 'prod'] = step.split(' ');
     const place = this.#place(folder);
     const scopes = merged(this.#shared, this.#copy);
-    const save = (next: typeof scopes) => {
-      this.#shared = this.#copy = JSON.parse(JSON.stringify(fileOf(next)));
+    const saved = { scopes, here: this.#here };
+    const save = (next: Saved) => {
+      this.#here = next.here;
+      this.#shared = this.#copy = JSON.parse(JSON.stringify(fileOf(next.scopes)));
     };
     const named = () => {
       const choice = this.choose(folder, { profile: word });
@@ -72,9 +87,10 @@ export class Machine {
     };
     const profile = { endpoints: [word], ...more };
     const steps: Record<string, () => unknown> = {
-      login: () => save(withLogin(scopes, place, name, profile)),
-      switch: () => save(withLogin(scopes, place, word, named().profile)),
-      logout: () => save(withoutLogin(scopes, named())),
+      here: () => save(withConfined(saved, place, name, profile)),
+      login: () => save(withPlain(saved, place, name, profile)),
+      switch: () => save(withPlain(saved, place, word, named().profile)),
+      logout: () => save({ ...saved, scopes: withoutLogin(scopes, named()) }),
       '0.4.0': () => {
         this.#shared = { current: name, profiles: { ...this.#shared.profiles, [name]: profile } };
       },
@@ -97,7 +113,7 @@ export class Machine {
       dev: () => this.#devs.push({ folder, server: word ? { url: word, token: '' } : null }),
     };
     must(steps[verb], 'a step')();
-    this.#logins = undefined;
+    this.#logins = this.#confined = undefined;
     this.#places.clear();
   }
 }

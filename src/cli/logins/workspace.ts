@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, sep } from 'node:path';
 
@@ -27,6 +27,25 @@ export function findAround<T>(folder: string, home: string, match: (at: string) 
     at = root;
   }
   return left < 0 ? [] : found;
+}
+
+/** The root of the repository, or else the outermost package. The user's home is neither. */
+export function monorepoOf(folder: string, home: string): string | null {
+  if (folder === dirname(folder) || (home + sep).startsWith(folder + sep)) return null;
+  const has = (name: string) => existsSync(join(folder, name));
+  if (has('.git')) return folder;
+  const isPackage = has('package.json') || has('pnpm-workspace.yaml');
+  return monorepoOf(dirname(folder), home) ?? (isPackage ? folder : null);
+}
+
+/** The folders in which a monorepo may have Workers that git does not know. */
+export function foldersBelow(root: string): string[] {
+  const found: string[] = [];
+  for (let level = 0, last = [root]; level < LEVELS_MAX; level++) {
+    last = last.flatMap((it) => foldersAt(it, ['*'])).slice(0, FOLDERS_MAX - found.length);
+    found.push(...last);
+  }
+  return found;
 }
 
 /** The packages of the nearest workspace that lists this folder, or none. */
