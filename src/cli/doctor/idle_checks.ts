@@ -9,6 +9,8 @@ import { EVENT_MS, eventsOf, expect, opensSocket, type Trial, timed } from './st
 const IDLE_MS = 18_000;
 /** An alarm that is later than this is worth a note. */
 const LATE_MS = 3_000;
+/** A late alarm prolongs the lease, whose end then takes a second alarm. */
+const LATE_MS_MAX = 2 * sleepLimits.outageMs + sleepLimits.lateWakeMs;
 
 /** Lets a lease expire without a further request, which takes an alarm in a sleeping cluster. */
 export async function checkExpiry(trial: Trial): Promise<void> {
@@ -26,12 +28,15 @@ export async function checkExpiry(trial: Trial): Promise<void> {
   await lease.put('leased', '');
   const ttlMs = 1_000 * lease.ttlSeconds;
   report.line('ok', `a lease of ${msText(ttlMs)} is granted; waiting for its end`);
-  await eventsOf(watcher)(ttlMs + sleepLimits.outageMs);
+  await eventsOf(watcher)(
+    ttlMs + LATE_MS_MAX,
+    ": the platform's alarms do not fire, or are over a minute late",
+  );
   const lateMs = performance.now() - startMs - ttlMs;
   if (lateMs < 0) throw new Failure(`a lease has ended ${msText(-lateMs)} early`);
   const text = `the lease expired without a request, and its event came ${msText(lateMs)} later`;
   if (lateMs < LATE_MS) report.line('ok', text);
-  else report.line('note', `${text}: the platform's alarms are later than assumed`);
+  else report.line('note', `${text}: the platform's alarms are late`);
 }
 
 /** Leaves the cluster alone, and measures the first request afterwards. */

@@ -9,16 +9,23 @@ const ASSUMED = {
 };
 
 it.each([
-  ['ok ok ok ok', {}],
-  ['note ok ok ok', { connections: { allowed: 6, refusal: null } }],
-  ['ok note ok ok', { depth: { ...ASSUMED.depth, allowed: 8 } }],
-  ['ok ok note ok', { subrequests: { ...ASSUMED.subrequests, allowed: 50 } }],
-  ['ok ok note ok', { subrequests: { allowed: 1_000, refusal: 'a new text' } }],
-  ['ok ok ok ok ok', { clockMs: { allowed: 1, refusal: null } }],
-  ['ok ok ok ok note', { clockMs: { allowed: 0, refusal: null } }],
-  ['ok ok ok FAIL', { rowBytes: { allowed: 0, refusal: 'SQLITE_TOOBIG' } }],
+  ['note ok ok ok', {}],
+  ['note note ok ok', { depth: { ...ASSUMED.depth, allowed: 8 } }],
+  ['note ok note ok', { subrequests: { ...ASSUMED.subrequests, allowed: 50 } }],
+  ['note ok note ok', { subrequests: { allowed: 1_000, refusal: 'a new text' } }],
+  ['note ok ok ok ok', { clockMs: { allowed: 1, refusal: null } }],
+  ['note ok ok ok note', { clockMs: { allowed: 0, refusal: null } }],
+  ['note ok ok FAIL', { rowBytes: { allowed: 0, refusal: 'SQLITE_TOOBIG' } }],
 ])('the lines are %s for %j', (levels, other) => {
   expect(describeLimits({ ...ASSUMED, ...other }).map(([level]) => level)).toEqual(
     levels.split(' '),
   );
+});
+
+it.each([
+  [12, 'was not tried'],
+  [6, 'replicas may lag'],
+])('%i open calls of an object say nothing about a Worker', (allowed, text) => {
+  const [line] = describeLimits({ ...ASSUMED, connections: { allowed, refusal: null } });
+  expect(line).toEqual(['note', expect.stringContaining(text)]);
 });

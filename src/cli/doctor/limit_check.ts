@@ -61,7 +61,7 @@ export function describeLimits({
   const atOnce = `an object has had ${connections.allowed} calls open at once`;
   const lines: Parameters<Report['line']>[] = [
     connections.allowed > connectionsMax
-      ? ['ok', atOnce]
+      ? ['note', `${atOnce}; a Worker's limit of ${connectionsMax} connections was not tried`]
       : ['note', `${atOnce}; edgetcd assumes no limit, so many replicas may lag`],
     depth.allowed >= depthMax
       ? ['ok', chain]

@@ -1,10 +1,14 @@
 import { Code, EtcdError } from '../../client/index.ts';
+import { withoutPasswords } from '../../shared/lib/passwords.ts';
 import { asFailure, Exit, reasonOf } from '../failure.ts';
 import { type Output, visible } from '../output.ts';
 
 /** The lines that `doctor` prints, each as soon as it is known. */
 export class Report {
   hasFailed = false;
+  /** The figures of a soak. */
+  soak: object | undefined;
+  readonly #checks: { readonly level: string; readonly text: string }[] = [];
   readonly #out: Output;
 
   constructor(out: Output) {
@@ -13,8 +17,14 @@ export class Report {
 
   line(level: 'ok' | 'note' | 'FAIL', text: string): void {
     if (level === 'FAIL') this.hasFailed = true;
-    this.#out.line(`${level.padEnd(4)}  ${visible(text)}`);
+    const check = { level, text: withoutPasswords(text) };
+    this.#checks.push(check);
+    this.#out.line(`${level.padEnd(4)}  ${visible(check.text)}`);
     this.#out.flush();
+  }
+
+  toJSON() {
+    return { ok: !this.hasFailed, checks: this.#checks, soak: this.soak };
   }
 
   /** Runs a check that the user may have no permission for, or that the server may not offer. */

@@ -4,13 +4,14 @@ import { within } from '../../shared/lib/timers.ts';
 import { Failure, reasonOf } from '../failure.ts';
 import { msText, type Report } from './report.ts';
 
-/** What the thorough checks share. */
+/** What the thorough checks and the soak share. */
 export interface Trial {
   readonly report: Report;
   /** A client that sends requests, and one that has a WebSocket. */
   readonly etcd: Etcd;
   readonly session: Etcd;
-  /** Their keys under the scratch prefix. */
+  /** The scratch prefix, and their keys under it. */
+  readonly prefix: string;
   readonly keys: Namespace;
   readonly socket: Namespace;
   /** Fires at Ctrl-C. It aborts no write, which could then take effect after the cleanup. */
@@ -111,11 +112,12 @@ export async function checkLocks({ report, keys, leases }: Trial): Promise<void>
 }
 
 /** @returns a function for the next event, which throws Failure if it takes longer than that */
-export function eventsOf(watcher: Watcher): (ms: number) => Promise<WatchEvent> {
+export function eventsOf(watcher: Watcher): (ms: number, cause?: string) => Promise<WatchEvent> {
   const events = watcher[Symbol.asyncIterator]();
-  return async (ms) => {
+  return async (ms, cause = '') => {
     const next = await within(ms, events.next());
-    if (next === 'late' || next.done) throw new Failure(`no event has arrived in ${msText(ms)}`);
+    if (next === 'late' || next.done)
+      throw new Failure(`no event has arrived in ${msText(ms)}${cause}`);
     return next.value;
   };
 }
