@@ -16,7 +16,9 @@ import { Lease } from './lease.ts';
 import { REVOKE_MS } from './lease_id.ts';
 import { HangUp, type Limits, nowMs, sleep, within } from './limits.ts';
 import { queueChecks } from './queue_checks.ts';
-import { Calls } from './transport/calls.ts';
+import type { Calls } from './transport/calls.ts';
+import { waitingCall } from './transport/long_calls.ts';
+import { backoffMs } from './transport/repeated_call.ts';
 
 /** After this long in a queue, the client checks that the queue can move. */
 const SUSPICIOUS_MS = 1_000;
@@ -67,7 +69,7 @@ export async function contend<T>(
       // A crowd that asks again and again leaves the member no time to pass the lock on.
       const isCrowded = isOverloaded(error) && leftMs < Infinity;
       const crowdedMs = isCrowded ? (leftMs * (1 + Math.random())) / 8 : 0;
-      const pauseMs = Math.max(crowdedMs, Calls.pauseMs(tries, error));
+      const pauseMs = Math.max(crowdedMs, backoffMs(tries, error));
       await sleep(Math.min(pauseMs, leftMs), signal, calls.closed);
       if (isCrowded && pauseMs >= leftMs) throw error;
     } finally {
@@ -110,7 +112,9 @@ export function unlessBlocked<T>(
         return check(retryMs * (0.5 + Math.random()), Math.min(2 * retryMs, SUSPICIOUS_MS));
       }
       // A check that fails must not end the wait.
-      const { kvs } = await calls.wait('/v3/kv/range', request, limits).catch(() => ({ kvs: [] }));
+      const { kvs } = await waitingCall(calls, '/v3/kv/range', request, limits).catch(() => ({
+        kvs: [],
+      }));
       const first = kvs.find((kv) => isData(kv) || kv.lease === lease);
       if (kvs.length > 0 && !kvs.some(isData)) queueChecks.moves(queue);
       if (!first) return check(RECHECK_MS);

@@ -15,7 +15,9 @@ import { type Comparison, comparison } from './kv/txn.ts';
 import type { Lease } from './lease.ts';
 import { HangUp, type Limits, nowMs, sleep } from './limits.ts';
 import type { CallOptions } from './options.ts';
-import { Calls } from './transport/calls.ts';
+import type { Calls } from './transport/calls.ts';
+import { streamingCall, waitingCall } from './transport/long_calls.ts';
+import { backoffMs } from './transport/repeated_call.ts';
 import { Watcher } from './watch.ts';
 
 /** How a client observes an election that may have no leader. */
@@ -47,7 +49,7 @@ export class Election {
     const enter = async (lease: Lease, limits: Limits): Promise<Campaign> => {
       const name = this.#name;
       const request = { name, lease: await lease.grantFor(name, limits), value: own };
-      const waiting = this.#calls.wait('/v3/election/campaign', request, limits);
+      const waiting = waitingCall(this.#calls, '/v3/election/campaign', request, limits);
       const { leader } = await unlessBlocked(this.#calls, request, limits, waiting);
       if (leader === undefined) throw new EtcdNoLeaderError();
       return new Campaign(this.#calls, leader, lease);
@@ -76,7 +78,7 @@ export class Election {
       try {
         const leaders = options.vacancies
           ? this.#watchQueue(limits)
-          : this.#calls.stream('/v3/election/observe', { name: this.#name }, limits);
+          : streamingCall(this.#calls, '/v3/election/observe', { name: this.#name }, limits);
         for await (const { kv } of leaders) {
           tries = 1;
           // A new observation repeats the current leader. Revisions cannot detect that, because
@@ -93,7 +95,7 @@ export class Election {
         if (!mayPass || nowMs() >= limits.deadlineMs) throw error;
       }
       const leftMs = limits.deadlineMs - nowMs();
-      await sleep(Math.min(Calls.pauseMs(tries), leftMs), limits.signal, this.#calls.closed);
+      await sleep(Math.min(backoffMs(tries), leftMs), limits.signal, this.#calls.closed);
     }
   }
 

@@ -10,7 +10,8 @@ import { type Limits, nowMs, sleepBy } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import type { PutResult } from './result.ts';
 import { Shared } from './shared.ts';
-import { Calls } from './transport/calls.ts';
+import type { Calls } from './transport/calls.ts';
+import { backoffMs } from './transport/repeated_call.ts';
 
 /** Renewals per time to live. The lease survives two failures in a row. */
 const RENEWALS_PER_TTL = 3;
@@ -275,7 +276,7 @@ export class Lease {
     expire();
     for (let tries = 0; !signal.aborted; tries++) {
       try {
-        const pauseMs = tries === 0 ? this.#renewalMs - clock.nowMs() : Calls.pauseMs(tries);
+        const pauseMs = tries === 0 ? this.#renewalMs - clock.nowMs() : backoffMs(tries);
         await sleepBy(clock, pauseMs, signal, closed);
         const limits = { signal, deadlineMs: nowMs() + this.#leftMs };
         await this.#renew(limits);

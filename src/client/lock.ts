@@ -16,6 +16,7 @@ import type { Limits } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import type { Calls } from './transport/calls.ts';
 import type { Init } from './transport/channel.ts';
+import { waitingCall } from './transport/long_calls.ts';
 
 /** How long a lock survives a holder that has crashed, in seconds. */
 const TTL_SECONDS = 30;
@@ -99,7 +100,7 @@ export class LockBuilder {
     const name = this.#space.full(this.#name);
     const id = await lease.grantFor(name, limits);
     const request = { name, lease: id };
-    const waiting = this.#calls.wait('/v3/lock/lock', request, limits);
+    const waiting = waitingCall(this.#calls, '/v3/lock/lock', request, limits);
     const { key } = await unlessBlocked(this.#calls, request, limits, waiting);
     const { kvs } = await this.#calls.unary('/v3/kv/range', { key }, limits);
     const [kv] = kvs;

@@ -9,6 +9,7 @@ import { type Bytes, bytesOf } from './key_space.ts';
 import type { CallOptions } from './options.ts';
 import { withToJson } from './to_json.ts';
 import type { Calls } from './transport/calls.ts';
+import { streamingCall } from './transport/long_calls.ts';
 
 /** A change of the prefixes with read leases. They are whole keys, also in a namespace. */
 export interface ReadLeaseChange {
@@ -99,7 +100,12 @@ export class Maintenance {
 
   /** A snapshot of the whole state, in chunks. An incomplete stream throws. @throws EtcdError */
   async *snapshot(options?: CallOptions): AsyncGenerator<Uint8Array, void, void> {
-    for await (const { blob } of this.#calls.stream('/v3/maintenance/snapshot', {}, options)) {
+    for await (const { blob } of streamingCall(
+      this.#calls,
+      '/v3/maintenance/snapshot',
+      {},
+      options,
+    )) {
       yield blob;
     }
   }

@@ -12,7 +12,9 @@ import { type Bytes, bytesOf, type KeySpace, type Value } from './key_space.ts';
 import { Lease } from './lease.ts';
 import { HangUp, onAbort, sleep, sleepBy, within } from './limits.ts';
 import type { CallOptions } from './options.ts';
-import { Calls } from './transport/calls.ts';
+import type { Calls } from './transport/calls.ts';
+import { streamingCall } from './transport/long_calls.ts';
+import { backoffMs } from './transport/repeated_call.ts';
 import { WatchBuilder } from './watch.ts';
 
 /** A browser runs the timers of a hidden page only once a minute. */
@@ -148,7 +150,7 @@ export class Presence {
         this.#leaseId = null;
         round.abort();
       }
-      await sleep(Calls.pauseMs(tries + 1), this.signal);
+      await sleep(backoffMs(tries + 1), this.signal);
     }
   }
 
@@ -160,7 +162,7 @@ export class Presence {
       ping = given;
     };
     const request = { TTL: this.#ttlSeconds };
-    const responses = this.#calls.stream('/v3/lease/hold', request, { signal, onSocket });
+    const responses = streamingCall(this.#calls, '/v3/lease/hold', request, { signal, onSocket });
     const { value: granted } = await responses.next();
     if (!granted) throw new EtcdLeaseInvalidError();
     const keepPinging = async (): Promise<void> => {

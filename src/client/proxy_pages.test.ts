@@ -7,7 +7,7 @@ import {
   Servers,
   well,
 } from '../../test/support/client/fake_servers.ts';
-import { Calls } from './transport/calls.ts';
+import * as repeatedCall from './transport/repeated_call.ts';
 
 const kv = { key: 'YQ==', value: 'Yg==', mod_revision: '6', version: '1', lease: '1' };
 const created = { header, created: true };
@@ -19,7 +19,7 @@ const lines = (...results: object[]) =>
 
 /** A client whose first call of the path ends as given. The next ten requests get the page. */
 function interrupted(page: Serve, path: string, first: Serve, later: Serve) {
-  const pause = vi.spyOn(Calls, 'pauseMs').mockReturnValue(0);
+  const pause = vi.spyOn(repeatedCall, 'backoffMs').mockReturnValue(0);
   let pagesLeft: number | null = null;
   const serve: Serve = (...call) => {
     if (pagesLeft !== null && pagesLeft-- > 0) return page(...call);

@@ -24,8 +24,10 @@ import type { Validator } from './kv/typed_value.ts';
 import { HangUp, sleep, within } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import { withToJson } from './to_json.ts';
-import { Calls } from './transport/calls.ts';
+import type { Calls } from './transport/calls.ts';
 import type { Init } from './transport/channel.ts';
+import { afterRejection, streamingCall } from './transport/long_calls.ts';
+import { backoffMs } from './transport/repeated_call.ts';
 
 /** A change of one key. */
 export interface WatchEvent {
@@ -297,7 +299,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
       }
       if (signal.aborted && signal.reason === CANCELED) return;
       try {
-        await sleep(Calls.pauseMs(tries), signal, this.#calls.closed);
+        await sleep(backoffMs(tries), signal, this.#calls.closed);
       } catch (error) {
         if (error === CANCELED) return;
         throw error;
@@ -310,7 +312,12 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     const createRequest = { ...this.#create, startRevision: this.#next, fragment: true };
     const { signal } = this.#ended;
     let fragments: (readonly api.Event[])[] = [];
-    for await (const response of this.#calls.stream('/v3/watch', { createRequest }, { signal })) {
+    for await (const response of streamingCall(
+      this.#calls,
+      '/v3/watch',
+      { createRequest },
+      { signal },
+    )) {
       fragments.push(response.events);
       if (response.fragment) continue;
       const events = fragments.length === 1 ? response.events : fragments.flat();
@@ -328,7 +335,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     if (canceled) {
       if (compactRevision > 0) throw new EtcdWatchCompactedError(compactRevision);
       const error = canceledError(cancelReason);
-      if (isTokenInvalid(error)) throw this.#calls.refused(error);
+      if (isTokenInvalid(error)) throw afterRejection(this.#calls, error);
       // A server cancels a watch that it cannot serve now, or has no room for one that resumes.
       const mayPass = this.#hasBegun && error.code !== Code.permissionDenied;
       throw mayPass ? connectionLost(true, error) : error;

@@ -5,6 +5,7 @@ import { Code, connectionLost, deadlineExceeded, EtcdError, errorOf } from '../e
 import type { AuthOptions } from '../options.ts';
 import { Calls } from './calls.ts';
 import type { CallContext, Channel } from './channel.ts';
+import { streamingCall } from './long_calls.ts';
 import { Tokens } from './tokens.ts';
 
 type Answer = (path: string, context: CallContext) => object;
@@ -248,8 +249,10 @@ describe('a client', () => {
     const lost = new FakeChannel(fails(connectionLost(true)));
     const good = new FakeChannel();
     const calls = callsOf([lost, good]);
-    await expect(calls.stream('/v3/watch', {}).next()).rejects.toThrow('connection was lost');
-    await calls.stream('/v3/watch', {}).next();
+    await expect(streamingCall(calls, '/v3/watch', {}).next()).rejects.toThrow(
+      'connection was lost',
+    );
+    await streamingCall(calls, '/v3/watch', {}).next();
     expect(good.requests).toEqual(['/v3/watch']);
   });
 });

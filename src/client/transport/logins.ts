@@ -2,7 +2,7 @@ import { hasClass } from '../../shared/api/errors/classify.ts';
 import type { Clock } from '../clock.ts';
 import { EtcdError, isTokenInvalid } from '../error.ts';
 import type { Limits } from '../limits.ts';
-import type { Try } from '../write_once.ts';
+import type { Try } from './endpoints.ts';
 import { isJwt, type LogIn, type Tokens } from './tokens.ts';
 
 const LOGIN_PATH = '/v3/auth/authenticate';
