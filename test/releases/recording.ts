@@ -9,13 +9,19 @@ export const root = fileURLToPath(new URL('../..', import.meta.url));
 export const ownReleases = join(root, 'test', 'releases');
 
 /** A script of that name fills a cluster and dumps it. The file has the dump of a release. */
-export const VIEWS = { store: 'expected.json', more: 'more.json', apps: 'apps.json' } as const;
+export const VIEWS = {
+  store: 'expected.json',
+  more: 'more.json',
+  apps: 'apps.json',
+  records: 'records.json',
+} as const;
 export type View = keyof typeof VIEWS;
 
 /** The views of each archived data directory. */
 export const ARCHIVES: Record<string, View[]> = {
   'data.tgz': ['store', 'more'],
   'apps.tgz': ['apps'],
+  'records.tgz': ['records'],
 };
 
 /** The backup of the cluster in data.tgz, without its named clusters. */
@@ -26,7 +32,7 @@ export async function run(file: string, ...args: string[]): Promise<string> {
   return (await promisify(execFile)(file, args, { cwd: root })).stdout;
 }
 
-/** apps.mjs imports the package as an app does. */
+/** apps.mjs and records.mjs import the package as an app does. */
 export const buildPackage = () => run(process.execPath, 'src/build/build.mjs');
 
 export function runView(scripts: string, view: View, mode: 'fill' | 'dump', url: string) {
@@ -40,7 +46,7 @@ export async function withCluster(
   use: (url: string) => Promise<void>,
 ): Promise<void> {
   // Apps use the newest features. The other views are dumped while a rollback is still possible.
-  const delay = views.includes('apps') ? { EDGETCD_FEATURE_DELAY: '0' } : {};
+  const delay = views.includes('store') ? {} : { EDGETCD_FEATURE_DELAY: '0' };
   const env = { EDGETCD_CLUSTERS: 'open', ...delay };
   const cluster = await workshop.launch({ dataDir, size, port: await freeFirstPort(), env });
   await use(must(cluster.endpoints[0], 'a cluster has a member'));

@@ -41,7 +41,7 @@ beforeAll(async () => {
 describe.each([...own, ...further])('the release $name', ({ scripts, directory }) => {
   const has = (file: string) => existsSync(join(directory, file));
   const read = (file: string) => readFileSync(join(directory, file));
-  // The first releases have no named clusters and no adapters.
+  // The first releases have no named clusters, adapters or records.
   const archives = Object.entries(ARCHIVES).filter(([file]) => file === 'data.tgz' || has(file));
 
   it.for(archives)('has the same content in %s', async ([archive, all]) => {
