@@ -1,7 +1,6 @@
 import type { Etcd, EtcdOptions, Fetcher } from '../../src/client/index.ts';
 import { sleep } from '../../src/client/limits.ts';
 import { socketOpenerOf } from '../../src/client/transport/socket.ts';
-import { BINDING_TARGET } from '../../src/shared/api/auth/binding_target.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import type { SlowSite } from '../support/testing/slow_site.ts';
 import type { Client } from './release.ts';
@@ -83,11 +82,10 @@ export class Clients {
     }
     if (path === 'embedded') {
       const isolate = {};
-      const target = { [BINDING_TARGET]: { env: isolate, cluster: null } };
       return (request) => {
         const options = { isolate, request, ...(hasRole && { role: 'root' }) };
-        const binding = network(slow.site.door('binding', options));
-        return { binding: { ...binding, ...target }, ...login };
+        const binding = slow.embedded(options);
+        return { binding: { ...binding, ...network(binding) }, ...login };
       };
     }
     const gateways = new Map(HOSTS.map((host) => [host, this.#remote({})]));

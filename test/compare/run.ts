@@ -95,6 +95,8 @@ class App {
     this.#scenario = scenario;
     this.#value = 'v'.repeat(scenario.valueBytes);
     slow.gatewayMs = scenario.gatewayMs;
+    if (scenario.env === 'proxy') slow.wrapEnv = (env) => new Proxy(env, {});
+    if (scenario.env === 'copy') slow.wrapEnv = (env) => ({ ...env });
     this.#clients = new Clients(slow, release.client, scenario);
   }
 

@@ -1,9 +1,10 @@
-import { drawScenario, PARALLEL_MAX, PLAIN, type Scenario } from './scenario.ts';
+import { CHOICES, drawScenario, PARALLEL_MAX, PLAIN, type Scenario } from './scenario.ts';
 import { WORKLOADS, type WorkloadName } from './workloads.ts';
 
 const EMBEDDED = { path: 'embedded', own: 'client' } as const;
 const ENDPOINTS = { path: 'endpoints', credential: 'password' } as const;
 const PAGE = { calls: PARALLEL_MAX, parallel: PARALLEL_MAX, keys: PARALLEL_MAX, gatewayMs: 150 };
+const LOOPS = { calls: 60, loops: 3, perSecond: null, own: 'isolate', writeMs: 20 } as const;
 const CRASH = { fault: 'crashed holder', faultMs: 30_000 } as const;
 const STALL = {
   members: 3,
@@ -63,6 +64,16 @@ const CHOSEN: readonly Scenario[] = [
   // A stream outlasts its tokens.
   program('get', { stream: 'observer', credential: 'password', cluster: 'named' }),
   program('put', ENDPOINTS, { stream: 'watch', members: 3 }),
+  // The requests of an isolate share their login and their cache, also behind a middleware.
+  ...CHOICES.env.map((env) =>
+    program('bounded-get', EMBEDDED, { env, credential: 'password', calls: 20, perSecond: 5 }),
+  ),
+  // Each visitor of a burst gets a seat, or learns that none is left.
+  program('sale', EMBEDDED, { calls: 300, perSecond: 600, gatewayMs: 80, writeMs: 30 }),
+  // Hand-written loops share a key, and learn of each loss at once.
+  program('retry-loop', LOOPS, { members: 3, gatewayMs: 6, peerMs: 4 }),
+  program('retry-loop', LOOPS, { calls: 3 }),
+  program('retry-loop-with-else', LOOPS, { calls: 12 }),
 ];
 
 const names = Object.keys(WORKLOADS) as WorkloadName[];

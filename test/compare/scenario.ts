@@ -7,6 +7,8 @@ export const CHOICES = {
   own: ['nothing', 'client', 'isolate'],
   /** The app is a Worker with the gateway inside or a service binding, or a server with 3 URLs. */
   path: ['service', 'embedded', 'endpoints'],
+  /** A middleware may give each request a proxy or a copy of the Worker's `env`. */
+  env: ['plain', 'proxy', 'copy'],
   /** Only a binding can have a role, so a client of endpoints always uses the password. */
   credential: ['role', 'password'],
   /** A further client makes a call now and then: one of the workload, or a put and a get. */
@@ -71,6 +73,7 @@ export const PLAIN: Omit<Scenario, 'seed' | 'workload'> = {
   patienceMs: 0,
   own: 'nothing',
   path: 'service',
+  env: 'plain',
   credential: 'role',
   responseMs: 0,
   members: 1,
@@ -141,6 +144,7 @@ export function drawScenario(seed: number, only?: WorkloadName): Scenario {
     fault,
     faultAt: fault === 'none' ? 0 : oneOf(0, Math.floor(10 * prng.next()) / 10),
     faultMs: fault === 'stall' ? between(500, 20_000) : fault === 'lost response' ? outageMs : 0,
+    env: isRare() ? oneOf('proxy', 'copy') : 'plain',
   };
   if (fault !== 'crashed holder') return scenario;
   // A steady load goes on after the holder's time, when the queue begins to move again.

@@ -72,6 +72,28 @@ const nextToken = (last: number) => {
   return tokens < 2 * Math.ceil(Date.now() / 1_000) ? tokens + 1 : undefined;
 };
 
+const SEATS = 30;
+/** A caller that loses so often in a row does not get its share of the key. */
+const LOSSES_MAX = 20;
+
+/** The usual loop of an etcd client. After a loss it reads again, by a call or by `else`. */
+const retryLoop = (hasElse: boolean): Workload => ({
+  check: countsWrites,
+  async run({ etcd, key, value, results }) {
+    let known: number | undefined;
+    for (let losses = 0; ; losses++) {
+      assert(losses < LOSSES_MAX, 'each caller gets its share of the swaps');
+      const revision: number = known ?? (await etcd.get(key).kv())?.modRevision ?? 0;
+      const swap = etcd.if(key, 'Mod', '==', revision).then(etcd.put(key).value(value));
+      const reply = await (hasElse ? swap.else(etcd.get(key)) : swap).commit();
+      if (reply.succeeded) return results.once(`a swap of ${key} at ${revision}`);
+      const [read] = reply.results;
+      known = read?.type === 'range' ? read.kvs[0]?.modRevision : undefined;
+      results.expect(!hasElse || (known ?? 0) > revision, 'else reads the newer version');
+    }
+  },
+});
+
 /** The methods of the client, and the recipes of docs/guide. */
 const workloads = {
   get: reads(({ etcd, key }) => etcd.get(key)),
@@ -290,6 +312,21 @@ const workloads = {
       } finally {
         watcher.cancel();
       }
+    },
+  },
+  'retry-loop': retryLoop(false),
+  'retry-loop-with-else': retryLoop(true),
+  sale: {
+    competes: true,
+    check: sums('seats/'),
+    async run({ etcd, key, results }) {
+      let seat = 0;
+      await etcd.update(`seats/${key}`, (kv) => {
+        seat = (kv?.number() ?? 0) + 1;
+        return seat <= SEATS ? seat : undefined;
+      });
+      if (seat <= SEATS) results.once(`the seat ${seat} of ${key}`);
+      return seat <= SEATS;
     },
   },
 } satisfies Record<string, Workload>;

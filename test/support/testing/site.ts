@@ -97,6 +97,10 @@ export class Site {
     return { fetch: (to, init) => this.#deployment.fetch(to, init, undefined, options, door) };
   }
 
+  get env(): object {
+    return this.#deployment.env;
+  }
+
   /** The names of the objects that a request has reached. */
   get reached(): string[] {
     return this.#deployment.objects.map(({ name }) => name);

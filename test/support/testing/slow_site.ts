@@ -60,6 +60,8 @@ export class SlowSite {
   refuse: (object: string) => Error | null = () => null;
   /** How far `Date.now()` of an object lags, unlike its timers and SQLite's clock. */
   clockLagMs: (object: string) => number = () => 0;
+  /** What a middleware makes of the environment, for each request of a gateway. */
+  wrapEnv: (env: object) => object = (env) => env;
   readonly #conditions: Conditions;
   readonly #storage = new Map<string, StorageFaults>();
   readonly #peerMs: number;
@@ -68,6 +70,8 @@ export class SlowSite {
   readonly #awake = new AwakeTime(({ worker }) => this.#members.has(worker));
   /** A gateway knows only what it has learnt with its environment. The keys are its options. */
   #gateways = new WeakMap<object, Env>();
+  /** That of the first isolate, which serves the requests. */
+  #gateway: WorkerModule['default'] | undefined;
   #isolates = 0;
   #cutOff = 'none';
   readonly #peerSockets: WeakRef<WebSocket>[] = [];
@@ -184,6 +188,12 @@ export class SlowSite {
     return { fetch: (input, init) => door().fetch(input, init) };
   }
 
+  /** `gateway.binding` in the isolate of these options, with what it tells a client of itself. */
+  embedded(options: object): Site['binding'] {
+    const binding = must(this.#gateway, 'a gateway').binding(this.site.env, options);
+    return { ...binding, ...this.site.door('binding', options) };
+  }
+
   /** Deploys the same release again, which ends all objects and gateways at once. */
   deploy(): void {
     this.site.deploy(Reflect.get(globalThis, 'loadWorker'));
@@ -264,6 +274,7 @@ export class SlowSite {
       });
     }
     const module = { default: this.#slowedGateway(worker), EtcdMember } as unknown as WorkerModule;
+    this.#gateway ??= module.default;
     return module;
   }
 
@@ -272,7 +283,7 @@ export class SlowSite {
     const envOf = (env: object, { isolate = this }: { isolate?: object } = {}) => {
       const own = this.#gateways.get(isolate) ?? this.#distant(env as Env, null);
       this.#gateways.set(isolate, own);
-      return own;
+      return this.wrapEnv(own);
     };
     return {
       ...gateway,
