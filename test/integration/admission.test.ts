@@ -405,3 +405,9 @@ it('tells a binding with the role root why v2 is closed, and how to open it', as
     ]);
   }
 });
+
+it.each([ON, CLOSED])('a token that has expired is not called denied (%#)', async (variables) => {
+  const site = new Site(variables);
+  const response = await site.send('POST', `${ROOM}/v3/kv/range`, await site.sign(-60), {});
+  expect(await response.text()).toContain('"edgetcd: the token has expired');
+});

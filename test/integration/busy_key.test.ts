@@ -61,3 +61,42 @@ it('a transaction loses to a deadline, and its reply has the revision of the del
     expect(await txn.commit()).toMatchObject({ succeeded: false, revision: revision + 1 });
     expect(await etcd.get('a').string()).toBeNull();
   }));
+
+it('each visitor of a burst gets a seat, or learns that none is left', () =>
+  run(boundSite(1), async (slow) => {
+    const binding = await boundGateway(slow, Etcd, 80);
+    const visit = async (_: unknown, i: number) => {
+      await slow.sleep(2 * i);
+      const take = (sold = 0) => (sold < 30 ? sold + 1 : undefined);
+      return (await new Etcd({ binding }).update('sold', (kv) => take(kv?.number())))?.number();
+    };
+    const seats = await Promise.all(Array.from({ length: 300 }, visit));
+    expect(new Set(seats).size).toBe(30);
+  }));
+
+it('a loser has its reply with the winner, and so an equal chance in the next race', () =>
+  run({ ...boundSite(3), peerMs: 80 }, async (slow) => {
+    const etcd = slow.site.client({ binding: await boundGateway(slow, Etcd) });
+    const { revision } = await etcd.put('a', '1');
+    const swap = async (afterMs: number) => {
+      await slow.sleep(afterMs);
+      const txn = etcd.if('a', 'Mod', '==', revision).then(etcd.put('a').value('2'));
+      return { succeeded: (await txn.commit()).succeeded, atMs: Date.now() };
+    };
+    const [winner, loser] = await Promise.all([swap(0), swap(5)]);
+    expect([winner.succeeded, loser.succeeded]).toEqual([true, false]);
+    expect(loser.atMs - winner.atMs).toBeLessThan(20);
+  }));
+
+it('a key that becomes overdue while a loser waits lets no second swap win', () =>
+  run(boundSite(1), async (slow) => {
+    const etcd = slow.site.client({ binding: await boundGateway(slow, Etcd) });
+    const { revision } = await etcd.put('a', '1', { expiresAt: Date.now() + 3_000 });
+    const swap = () =>
+      etcd.if('a', 'Mod', '==', revision).then(etcd.put('a').value('2').ignoreLease()).commit();
+    await slow.sleep(2_500);
+    slow.stall('m1', 1_000);
+    const replies = await Promise.all([swap(), slow.sleep(20).then(swap)]);
+    expect(replies).toMatchObject([{ succeeded: true }, { succeeded: false }]);
+    expect(await etcd.get('a').string()).toBeNull();
+  }));
