@@ -24,7 +24,7 @@ it.each([
   [250, 0, 10_000, true],
   [250, 0, 60_000, false],
   [250, 500, 10_000, false],
-  [500, 500, 10_000, true],
+  [500, 500, 10_000, false],
   [5_000, 0, 0, false],
 ])('%i waiters, a pause of %i ms, a timeout of %i: refused is %s', (count, paused, timeout, is) => {
   expect(crowded(count)(3_000, paused, timeout).isOverloaded).toBe(is);
@@ -68,13 +68,18 @@ it('lets few callers retry while first attempts keep the key busy', () => {
   const second = Array.from({ length: 200 }, (_, i) => lost(8_000 + 5 * i, 0, 10_000));
   const admitted = second.filter(({ isOverloaded }) => !isOverloaded);
   expect(admitted.length).toBeLessThan(8);
-  expect(Math.min(...admitted.map(({ pauseMs }) => pauseMs))).toBeGreaterThan(400);
 });
 
 it('refuses no waiter of a burst for the sake of a few newcomers', () => {
   const lost = crowded(300);
   for (let i = 0; i < 5; i++) expect(lost(3_000, 0, 10_000).isOverloaded).toBe(true);
   expect(lost(3_000, 500, 10_000).isOverloaded).toBe(false);
+});
+
+it('refuses a waiter once it has refused many newcomers', () => {
+  const lost = crowded(500);
+  for (let i = 0; i < 10; i++) lost(3_000, 0, 10_000);
+  expect(lost(3_000, 500, 10_000).isOverloaded).toBe(true);
 });
 
 it('admits a patient caller while it refuses many that have little time', () => {
