@@ -77,6 +77,7 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
     ],
     backups: ['list the backups of a cluster', () => import('./admin/backups_command.ts')],
     move: ['move the voters to a location', () => import('./admin/move_command.ts')],
+    'kv copy': ['copy a namespace of Workers KV, or back', () => import('./kv/copy_command.ts')],
     'cluster list': ['list named clusters', clusters],
     'cluster describe': ['describe a named cluster', clusters],
     'cluster create': ['create a named cluster', clusters],

@@ -37,6 +37,7 @@ const ROUTES: Record<string, readonly string[] | string> = {
   'ALL /restore': ['operator routes'],
   'ALL /clusters': ['operator routes'],
   'ALL /clusters/*': ['operator routes'],
+  'ALL /kv': 'only for the operator: integration/kv_move.test.ts',
   'GET /raft': 'only for peers: gateway/routes/peer_route.test.ts',
   'POST /raft': 'only for peers: gateway/routes/peer_route.test.ts',
   'ALL /members': 'only for peers: gateway/routes/members_page.test.ts',

@@ -17,10 +17,15 @@ import type {
   ReadOptions,
   Txn,
 } from '../index.ts';
+import { noted, unwrittenMs } from './recent_writes.ts';
 
 /** What a write sets. The server counts `ttlMs` by its own clock. */
 export interface NewAttributes extends Attributes {
   readonly ttlMs?: number | undefined;
+}
+
+export interface NewEntry extends NewAttributes {
+  readonly value: string | Uint8Array;
 }
 
 export interface Entry extends Attributes {
@@ -62,16 +67,17 @@ export class Entries {
     const parts = [keys, keys.map(attributeKey)].map((part) =>
       etcd.txn().then(...part.map((key) => etcd.get(key).withDeadlines())),
     );
+    const { maxStalenessMs, ...fresh } = options;
+    const boundMs = maxStalenessMs && Math.min(maxStalenessMs, unwrittenMs(etcd, names));
     const { results } = await etcd
       .txn()
       .then(...parts)
-      .options(options)
+      .options({ ...fresh, maxStalenessMs: boundMs })
       .commit();
     const [values = [], attributes = []] = results.map((part) =>
       part.type === 'txn' ? part.results.map((result) => kvsOf(result)[0]) : [],
     );
     const entries = values.map((kv, i) => (kv ? entryOf(kv, attributes[i]) : null));
-    const { maxStalenessMs, ...fresh } = options;
     // A cached entry whose time is over may have been renewed since.
     const isOver = (kv: KeyValue | undefined, i: number) =>
       kv !== undefined && (entries[i] === null || (kv.expiresAt ?? Infinity) <= Date.now());
@@ -108,28 +114,23 @@ export class Entries {
   ): Promise<boolean> {
     const etcd = this.#etcd;
     const txn = () => (ifAbsent ? etcd.if(name, 'Create', '==', 0) : etcd.txn());
-    const finish = async (results: readonly OperationResult[]) => {
+    const finish = async (written: Promise<readonly OperationResult[]>) => {
+      const results = await noted(etcd, name, written);
       await this.#endLease(results);
       return results.length > 0;
     };
     const key = attributeKey(utf8(name));
     const { ttlMs, metadata } = attributes;
     const expiresMs = ttlMs === undefined ? attributes.expiresMs : Date.now() + ttlMs;
-    const expiring = (put: PutBuilder) => {
-      if (ttlMs !== undefined) return put.ttl(ttlMs / 1000);
-      return expiresMs === undefined ? put : put.expiresAt(expiresMs);
-    };
     const withLease = (atMs: number) => {
       const stored = etcd.put(key).json({ expiresMs: atMs, metadata }).getPrevious();
       return this.#commitUntil(atMs, txn(), [stored, etcd.put(name).value(value)]);
     };
     if (expiresMs !== undefined && expiresMs > deadlineLimits.deadlineMsMax) {
-      return finish(await withLease(expiresMs));
+      return finish(withLease(expiresMs));
     }
-    const first =
-      metadata === undefined ? etcd.delete().key(key) : expiring(etcd.put(key).json({ metadata }));
-    const written = commit(txn().then(first.getPrevious(), expiring(etcd.put(name).value(value))));
-    const results = await written.catch((error: EtcdError) => {
+    const written = commit(txn().then(...this.operations(name, { ...attributes, value })));
+    const results = written.catch((error: EtcdError) => {
       const isUnsupported = error.code === Code.unimplemented && error.outcome === 'none';
       if (!isUnsupported || expiresMs === undefined) throw error;
       return withLease(expiresMs);
@@ -139,11 +140,24 @@ export class Entries {
 
   /** @returns whether the key existed @throws EtcdError */
   async delete(name: string): Promise<boolean> {
-    const deletion = (key: Uint8Array) => this.#etcd.delete().key(key);
-    const key = utf8(name);
-    const results = await this.#commit(deletion(attributeKey(key)).getPrevious(), deletion(key));
+    const results = await noted(this.#etcd, name, this.#commit(...this.operations(name, null)));
     await this.#endLease(results);
     return results[1]?.type === 'delete' && results[1].deleted > 0;
+  }
+
+  /** A write with a deadline, or a deletion. The first operation returns the old attributes. */
+  operations(name: string, entry: NewEntry | null): Operation[] {
+    const etcd = this.#etcd;
+    const key = attributeKey(utf8(name));
+    const { ttlMs, expiresMs, metadata } = entry ?? {};
+    const expiring = (put: PutBuilder) => {
+      if (ttlMs !== undefined) return put.ttl(ttlMs / 1000);
+      return expiresMs === undefined ? put : put.expiresAt(expiresMs);
+    };
+    const first =
+      metadata === undefined ? etcd.delete().key(key) : expiring(etcd.put(key).json({ metadata }));
+    const second = entry ? expiring(etcd.put(name).value(entry.value)) : etcd.delete().key(name);
+    return [first.getPrevious(), second];
   }
 
   /** Deletes all entries with the prefix. @throws EtcdError */
@@ -183,7 +197,7 @@ export class Entries {
   }
 }
 
-async function commit(txn: Txn): Promise<readonly OperationResult[]> {
+export async function commit(txn: Txn): Promise<readonly OperationResult[]> {
   return (await txn.options({ leaseFallback: false }).commit()).results;
 }
 
@@ -205,7 +219,7 @@ function uncounted(range: Operation, fields: { keysOnly?: true } = {}): Operatio
   };
 }
 
-function kvsOf(result: OperationResult | undefined): readonly KeyValue[] {
+export function kvsOf(result: OperationResult | undefined): readonly KeyValue[] {
   return result?.type === 'range' ? result.kvs : [];
 }
 

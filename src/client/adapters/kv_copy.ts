@@ -1,8 +1,11 @@
-/** Copies between Workers KV and edgetcd, in either direction. See docs/guide/move-from-kv.md. */
+/** Copies between Workers KV and edgetcd, in either direction. See docs/guide/adapters.md. */
 import { isError } from '../../shared/api/errors/classify.ts';
 import { Code, TOO_LARGE } from '../../shared/api/errors/client_errors.ts';
+import { copiedExpiry } from '../../shared/api/workers_kv/expiry.ts';
 import { kvCopyLimits } from '../../shared/config/workers_kv.ts';
-import { attributesOf, checkRange, collect, nameOf } from './kv_input.ts';
+import { inParallel } from '../../shared/lib/in_parallel.ts';
+import { readAtMost } from '../../shared/lib/read_at_most.ts';
+import { attributesOf, checkRange, nameOf, passes } from './kv_input.ts';
 
 /** The method by which `EtcdKV` checks and writes a key in one step. Workers KV has none. */
 export const CREATE = Symbol('create');
@@ -83,6 +86,7 @@ export async function copyKV(
   const page = await source.list({ limit, ...(cursor && { cursor }) });
   const outcomes = await inParallel(
     page.keys,
+    kvCopyLimits.parallelKeys,
     async (key) => [key.name, await copyKey(source, target, key, options)] as const,
   );
   const next = page.list_complete ? null : page.cursor;
@@ -120,23 +124,6 @@ function checkArguments(stores: readonly Store[], options: CopyOptions): void {
   }
 }
 
-/** After an error it waits for the work in flight, so that no write outlasts its step. */
-async function inParallel<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
-  const waiting = items.entries();
-  const results: R[] = [];
-  const errors: unknown[] = [];
-  const lane = async () => {
-    for (const [index, item] of waiting) if (errors.length === 0) results[index] = await work(item);
-  };
-  await Promise.all(
-    Array.from({ length: kvCopyLimits.parallelKeys }, () =>
-      lane().catch((error) => errors.push(error)),
-    ),
-  );
-  if (errors.length > 0) throw errors[0];
-  return results;
-}
-
 async function copyKey(
   source: Store,
   target: Store,
@@ -150,7 +137,9 @@ async function copyKey(
   // Only a stream keeps a value of 25 MiB out of memory.
   const { value, metadata } = await source.getWithMetadata(name, 'stream');
   if (value === null) return 'gone';
-  const bytes = await read(value, CREATE in source && !(CREATE in target));
+  // On the way back, Workers KV takes all that edgetcd has.
+  const isWayBack = CREATE in source && !(CREATE in target);
+  const bytes = await readAtMost(value, isWayBack ? Infinity : kvCopyLimits.valueBytesMax);
   if (bytes === null) return 'too-large';
   const attributes = attributesFor(target, key, metadata);
   if (typeof attributes === 'string') return attributes;
@@ -172,34 +161,12 @@ async function has(store: Store, name: string): Promise<boolean> {
   return value !== null;
 }
 
-/** Null if the value is too large. On the way back, Workers KV takes all that edgetcd has. */
-async function read(value: ReadableStream, isWayBack: boolean): Promise<Uint8Array | null> {
-  if (isWayBack) return new Uint8Array(await new Response(value).arrayBuffer());
-  return collect(value, kvCopyLimits.valueBytesMax).catch((error) => {
-    if (error instanceof RangeError) return null;
-    throw error;
-  });
-}
-
 function attributesFor(
   target: Store,
   { expiration }: ListedKey,
   metadata: unknown,
 ): Attributes | SkipReason {
   if (!passes(() => attributesOf({ metadata }))) return 'invalid';
-  if (expiration === undefined) return { metadata };
-  const expirationTtl = expiration - Math.floor(Date.now() / 1000);
-  // A longer life would keep a session or a token valid after its end.
-  if (expirationTtl < kvCopyLimits.ttlSecondsMin) return 'expiring';
-  if (CREATE in target || expiration <= kvCopyLimits.secondsMax) return { metadata, expiration };
-  return expirationTtl <= kvCopyLimits.secondsMax ? { metadata, expirationTtl } : 'invalid';
-}
-
-function passes(check: () => unknown): boolean {
-  try {
-    check();
-    return true;
-  } catch {
-    return false;
-  }
+  const expiry = copiedExpiry(expiration, Date.now(), CREATE in target ? Infinity : undefined);
+  return typeof expiry === 'string' ? expiry : { metadata, ...expiry };
 }

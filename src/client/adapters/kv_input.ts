@@ -23,6 +23,15 @@ export function checkRange(what: string, value: number, least: number, most = In
   throw new RangeError(`${what} is ${value}: it must be ${allowed}`);
 }
 
+export function passes(check: () => unknown): boolean {
+  try {
+    check();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /** @throws TypeError, RangeError */
 export function nameOf(key: unknown): string {
   const name = String(key);
@@ -63,10 +72,7 @@ export function bytesOf(value: PutValue): Uint8Array | Promise<Uint8Array> {
 }
 
 /** Reads a stream, and cancels it once it is too long. @throws RangeError in that case */
-export async function collect(
-  stream: ReadableStream,
-  bytesMax: number = kvLimits.valueBytesMax,
-): Promise<Uint8Array> {
+async function collect(stream: ReadableStream): Promise<Uint8Array> {
   const reader = stream.getReader();
   const chunks: Uint8Array[] = [];
   let length = 0;
@@ -77,7 +83,7 @@ export async function collect(
         throw new TypeError('the stream of a value must have bytes');
       }
       length += chunk.length;
-      checkLength(length, bytesMax);
+      checkLength(length);
       chunks.push(chunk.slice());
     }
   } catch (error) {
@@ -92,6 +98,7 @@ function checked(bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
-function checkLength(length: number, bytesMax: number = kvLimits.valueBytesMax): void {
+/** @throws RangeError */
+export function checkLength(length: number, bytesMax: number = kvLimits.valueBytesMax): void {
   checkRange('the number of bytes of the value', length, 0, bytesMax);
 }

@@ -47,6 +47,9 @@ export interface GatewayEnv extends DiscoveryEnv, NamedClusterEnv {
   readonly EDGETCD_BINDING_ROLES?: string;
   readonly EDGETCD_CLUSTER?: string;
   readonly EDGETCD_JURISDICTION?: string;
+  /** Only their users read these two, so a mistake in them stops no other client. */
+  readonly EDGETCD_KV_FROM?: string;
+  readonly EDGETCD_KV_TO?: string;
   readonly EDGETCD_REPLICAS?: string;
   readonly EDGETCD_REPLICAS_MAX?: string;
   readonly EDGETCD_WORKER_LOCATION?: string;

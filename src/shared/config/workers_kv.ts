@@ -30,3 +30,35 @@ export const kvCopyLimits = {
   /** Workers KV takes an expiration or a TTL as a 32-bit integer, which as a date ends in 2038. */
   secondsMax: 2 ** 31 - 1,
 } as const;
+
+/** Limits of a binding that writes to both stores, and of `edgetcd kv copy`. */
+export const kvMoveLimits = {
+  /** Workers KV shows a write everywhere after a minute. The rest is for the write itself. */
+  settleMs: 65_000,
+  /** A mark must outlast a run of the copy, and each cached copy of a deleted key. */
+  markSeconds: 86_400,
+  /** After this time, a write takes the earlier write of its key for lost. */
+  turnMs: 5_000,
+  /** The first pause of a write that waits. Each is half as long again, so it makes 13 calls. */
+  turnPauseMs: 20,
+  /** Each store counts a TTL from when the write arrives, and a call may take this long. */
+  expirationSlackSeconds: 10,
+  /** The keys of one request. Each takes about 0.2 of the Free plan's 10 ms of CPU time. */
+  stepKeys: 25,
+  /** Each step may hold several copies of 1.5 MiB, in an isolate that also runs the app. */
+  parallelSteps: 6,
+  /** A step with large values may share a slow uplink with the other steps. */
+  requestMs: 120_000,
+  /** Together they outlast a deploy. Workers KV allows one write a second to each key. */
+  attempts: 6,
+  retryMs: 2_000,
+  /** Each further look takes a minute, and an app whose writes keep failing always needs one. */
+  looksMax: 5,
+  /** How often the copy reads the mark of a write in flight, for `turnMs`. */
+  pollMs: 100,
+  /** The app's writes fail once the quota is full, so the copy leaves them room. */
+  quotaShare: 0.9,
+} as const;
+
+/** An isolate keeps the times of its writes in 128 kB. Keys that share a slot cost a call more. */
+export const KV_WRITE_SLOTS = 16_384;

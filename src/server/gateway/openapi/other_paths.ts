@@ -10,6 +10,7 @@ const PAGES: Readonly<Record<string, string>> = {
   BACKUP: 'operation/backup',
   CLUSTERS: 'reference/clusters',
   DISCOVERY: 'operation/discovery',
+  WORKERS_KV: 'reference/workers-kv',
   MAINTENANCE: 'operation/metrics',
   MEMBERS: 'operation/maintenance',
   METRICS: 'operation/metrics',
@@ -40,6 +41,7 @@ const ROUTES: Readonly<Record<string, readonly Route[]>> = {
     ['post', '/restore', 'A step of a restore in place', 'step id'],
     ['put', '/clusters/{name}/restore', 'Takes over a lost cluster', 'deleted-ms replaced-ms'],
   ],
+  WORKERS_KV: [['get post', '/kv', 'The namespaces that move, or a step of their copy']],
   MEMBERS: [
     ['get', '/members', 'The members, for proxies and for members that join'],
     ['get post', '/raft', 'The link between members; not for clients'],

@@ -66,11 +66,15 @@ export function rejectPeer({ headers }: Request, secret: string): Response | nul
  * Why the request is not the operator's, or null. A restore also has to work where the members
  * cannot authenticate users any more, so a secret of the deployment protects it.
  */
-export function operatorRefusal({ settings }: Deployment, headers: Headers): Response | null {
+export function operatorRefusal(
+  { settings }: Deployment,
+  headers: Headers,
+  what = 'backups and restores',
+): Response | null {
   const { operatorToken } = settings;
   if (operatorToken === null) {
     const words = 'set the secret EDGETCD_OPERATOR_TOKEN, and send it as a bearer token';
-    return textError(503, `backups and restores are closed: ${words}`);
+    return textError(503, `${what} are closed: ${words}`);
   }
   if (hasSecret(headers, operatorToken)) return null;
   return textError(401, 'the request needs the EDGETCD_OPERATOR_TOKEN as a bearer token');

@@ -33,7 +33,7 @@ export function admitOwner(request: Request, env: GatewayEnv): Admission | Respo
   return refusal(
     Code.unauthenticated,
     "the owner's route takes only the secret EDGETCD_OPERATOR_TOKEN of the Worker as its token: " +
-      '`npx edgetcd login` saves it for all commands, and for `npx edgetcd console`',
+      '`npx edgetcd login --here` saves it for all commands, and for `npx edgetcd console`',
   );
 }
 
