@@ -22,6 +22,7 @@ export async function buildKvService(dist) {
     ...workerBundle,
     entryPoints: [entry],
     outfile: join(dist, 'kv_service.js'),
+    minifyWhitespace: true,
     plugins: [{ name: 'built', setup: (at) => at.onResolve({ filter: /index\.ts$/ }, built) }],
   });
   copyFileSync(new URL('kv_service.d.ts', import.meta.url), join(dist, 'kv_service.d.ts'));

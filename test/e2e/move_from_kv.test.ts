@@ -18,12 +18,12 @@ import { variablesIn } from '../../src/testing/configuration.ts';
 import { blocksOf, read, root } from '../manual/markdown.ts';
 import { launchMiniflare, redeploy } from '../support/miniflare.ts';
 
-/** Follows docs/guide/move-from-kv.md with Miniflare's KV. `KV_KEYS=20000` moves a large app. */
+/** Runs the files of 0.7.0's guide with Miniflare's KV. `KV_KEYS=20000` moves a large app. */
 
 const KEYS = Number(process.env['KV_KEYS'] ?? 250);
 const TIMEOUT_MS = 120_000 + KEYS * 300;
 const COPY_TOKEN = 'the-secret-of-the-copy';
-const page = read('docs/guide/move-from-kv.md');
+const page = read('test/e2e/move_from_kv.md');
 const project = mkdtempSync(join(tmpdir(), 'edgetcd-move-'));
 
 /** An app that knows only Workers KV. */

@@ -17,6 +17,7 @@ const BOUND = { maxStalenessMs: 10_000 };
 
 /** A client as a Worker makes one for each request. */
 const client = (options: EtcdOptions = {}) => new Etcd({ binding, clock, ...BOUND, ...options });
+const kv = () => new EtcdKV(new Etcd({ binding }).namespace('kv/'));
 const sourceOf = async (etcd: Etcd, key: string) => (await etcd.get(key).response()).source;
 
 describe('a bounded read', () => {
@@ -65,14 +66,31 @@ describe('a bounded read', () => {
   });
 
   it('is what cacheTtl of Workers KV asks for', async () => {
-    const kv = () => new EtcdKV(new Etcd({ binding }).namespace('kv/'));
+    using _ = vi.spyOn(Date, 'now').mockImplementation(() => clock.nowMs());
     await kv().put('a', '1', { metadata: 'one' });
+    await clock.advance(600_000);
     await kv().get('a', { cacheTtl: 3_600 });
-    await kv().put('a', '2');
+    await writer.put('kv/a', '2');
     const cached = await kv().getWithMetadata('a', { cacheTtl: 3_600 });
     expect([cached.value, cached.metadata, await kv().get('a')]).toEqual(['1', 'one', '2']);
     await clock.advance(60_000);
     expect(await kv().get('a', { cacheTtl: 3_600 })).toBe('2');
+  });
+
+  it("with cacheTtl sees its isolate's writes, which leave other keys cached", async () => {
+    using _ = vi.spyOn(Date, 'now').mockImplementation(() => clock.nowMs());
+    const cached = { cacheTtl: 60 };
+    await kv().get('other', cached);
+    await writer.put('kv/other', 'of another isolate');
+    for (const pauseMs of [0, 1_000]) {
+      for (const value of ['first', 'edited', null]) {
+        await (value ? kv().put('link', value) : kv().delete('link'));
+        await clock.advance(pauseMs);
+        expect(await kv().get('link', cached)).toBe(value);
+        expect((await kv().get(['other', 'link'], cached)).get('link')).toBe(value);
+      }
+    }
+    expect(await kv().get('other', cached)).toBeNull();
   });
 
   it('does not outlast its cluster, whose successor has other revisions', async () => {

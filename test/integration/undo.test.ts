@@ -594,7 +594,8 @@ describe('a key with a deadline', () => {
     await kv.put('token', '1', { expirationTtl: 300 });
     await site.clock.advance(280_000);
     await read();
-    await kv.put('token', '2', { expirationTtl: 300 });
+    // The adapter would note a write of its own isolate.
+    await site.client().put('a/token', '2', { ttl: 300 });
     await site.clock.advance(21_000);
     expect(await read()).toBe('2');
   });

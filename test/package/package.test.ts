@@ -20,6 +20,7 @@ import { blocksOf, read } from '../manual/markdown.ts';
 import { inProduction } from '../manual/production.ts';
 import { Account } from './account.ts';
 import { BETTER_AUTH, checkBetterAuth } from './better_auth.ts';
+import { checkMoveFromKv, MOVE_TIMEOUT_MS } from './move_from_kv.ts';
 import { Owner } from './owner.ts';
 import { checkRecordsInWorkers, checkRecordsOnEtcd } from './records.ts';
 import { SYMPTOMS } from './symptoms.ts';
@@ -255,6 +256,10 @@ describe('edgetcd/records', () => {
   it('runs in Workers', () => checkRecordsInWorkers(project));
   it.skipIf(withoutEtcd)('runs against etcd', () => checkRecordsOnEtcd(project));
 });
+
+it('moves an app from Workers KV under traffic, and back', { timeout: MOVE_TIMEOUT_MS }, () =>
+  checkMoveFromKv(install('move', tarball)),
+);
 
 const COMMIT = 'git add -A; git -c user.name=owner -c user.email=owner@example.com commit -qm next';
 const GIT_URL = 'https://git.example/edgetcd.git';

@@ -15,8 +15,7 @@ import { within } from '../../../shared/lib/timers.ts';
 import type { Deployment } from '../deployment.ts';
 import type { GatewayEnv } from '../gateway_config.ts';
 
-const WAY =
-  'if the account has reached a limit, see "Plans and limits" in docs/operation/cloudflare.md';
+const WAY = 'if the account has reached a limit, see "Plans" in docs/reference/limits.md';
 
 /**
  * Fails /health if the platform lets no database grow, as in a Free account beyond its 5 GB. The
