@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest';
+import { checkExpiry } from '../../src/cli/doctor/idle_checks.ts';
+import { Report } from '../../src/cli/doctor/report.ts';
 import { releaseOf } from '../support/testing/site.ts';
 import { SlowSite } from '../support/testing/slow_site.ts';
 
@@ -26,4 +28,20 @@ it.each([
       } while ((await etcd.get('dead').string()) !== null);
       expect(Date.now() - startMs).toBeGreaterThanOrEqual(TTL_MS);
     }),
+);
+
+it.each([
+  [1, 40_000],
+  [1, 60_000],
+  [3, 60_000],
+])('doctor only notes the alarms of %i members that are %i ms late', (members, lateMs) =>
+  SlowSite.run(release, { members, conditions: { alarmDelayMsMin: lateMs } }, async ({ site }) => {
+    const report = new Report({ line() {}, flush() {} } as never);
+    const [etcd, session] = [site.client(), site.client({ transport: 'session' })];
+    const clients = { etcd, session, keys: etcd, socket: session };
+    const { signal } = new AbortController();
+    await checkExpiry({ report, prefix: '', signal, leases: [], ...clients });
+    const note = { level: 'note', text: expect.stringContaining('alarms are late') };
+    expect(report.toJSON().checks.at(-1)).toEqual(note);
+  }),
 );

@@ -2,7 +2,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { pipeline } from 'node:stream/promises';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { runHere } from '../../../test/support/cli/run.ts';
 import { builtModule } from '../../../test/support/testing/build.ts';
 import { pause } from '../../shared/lib/timers.ts';
@@ -24,7 +25,8 @@ async function behind(filter: Filter) {
     const filtered = filter(url, body, () => cluster.binding.fetch(`http://etcd${url}`, init));
     served.push(filtered);
     const response = await filtered;
-    out.writeHead(response.status).end(await response.text());
+    // A client ends a watch by closing its connection.
+    await pipeline(response.body ?? [], out.writeHead(response.status)).catch(() => {});
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close().closeAllConnections());
@@ -88,4 +90,73 @@ it.each([
     small.binding.fetch(`http://etcd${path}`, body ? { method: 'POST', body } : {}),
   );
   expect((await runHere(['doctor', '--endpoints', url])).output).toMatch(line);
+});
+
+describe('the soak', () => {
+  async function soak(filter: Filter, duration = '1ms') {
+    const { url } = await behind(filter);
+    const flags = ['--endpoints', url, '--command-timeout=30s', '-w', 'json'];
+    const { code, output } = await runHere(['doctor', '--soak', duration, ...flags]);
+    expect(await cluster.client().getAll().keys()).toEqual([]);
+    return { code, ...JSON.parse(output).soak };
+  }
+  const isSecond = (text: string) => text.includes(`"${btoa('write 2')}"`);
+
+  it.each([true, false])('counts an unknown outcome, whose write is done: %s', async (isDone) => {
+    const result = await soak(async (_, body, forward) => {
+      if (!isSecond(body)) return forward();
+      if (isDone) await forward();
+      return refusal(2, 'lost', 500);
+    });
+    expect(result).toMatchObject({ code: 0, writes: { unknown: 1 }, faults: [] });
+    expect(result.events).toBe(result.writes.succeeded + +isDone);
+    expect(result.usage.rows_written).toBeGreaterThan(0);
+  });
+
+  const post = (path: string, body: string) =>
+    cluster.binding.fetch(`http://etcd${path}`, { method: 'POST', body });
+  const cache = new Map<string, string>();
+
+  it.each(
+    Object.entries<Filter>({
+      'a lost write': async (_, body, forward) =>
+        isSecond(body) ? Response.json({ header: { revision: '2' } }) : forward(),
+      'a doubled write': async (path, body, forward) => {
+        const { key, value } = isSecond(body) ? JSON.parse(body) : { key: '', value: '' };
+        if (key) await post(path, JSON.stringify({ key, value }));
+        return forward();
+      },
+      'a stale read': async (path, body, forward) => {
+        if (path !== '/v3/kv/range') return forward();
+        if (!cache.has(body)) cache.set(body, await (await forward()).text());
+        return new Response(cache.get(body));
+      },
+      'a missed event': async (path, _, forward) => {
+        if (path !== '/v3/watch') return forward();
+        const transform = (chunk: Uint8Array, out: TransformStreamDefaultController) => {
+          if (!isSecond(`${Buffer.from(chunk)}`)) out.enqueue(chunk);
+        };
+        return new Response(
+          (await forward()).body?.pipeThrough(new TransformStream({ transform })),
+        );
+      },
+      'two holders': async (path, body, forward) => {
+        if (path !== '/v3/lock/lock') return forward();
+        const { name, lease } = JSON.parse(body);
+        return post(path, JSON.stringify({ name: btoa(atob(name) + lease), lease }));
+      },
+    }),
+  )('fails for %s', async (fault, filter) => {
+    const { code, faults } = await soak(filter, fault === 'two holders' ? '3s' : '1ms');
+    expect([code, faults.join()]).toEqual([1, expect.stringContaining(fault)]);
+  });
+
+  it('ends at Ctrl-C, and leaves no key and no lease', async () => {
+    const { code } = await soak(async (path, _, forward) => {
+      const response = await forward();
+      if (path === '/v3/lock/lock') process.emit('SIGINT', 'SIGINT');
+      return response;
+    }, '1h');
+    expect([code, (await cluster.client().call('/v3/lease/leases', {})).leases]).toEqual([1, []]);
+  });
 });

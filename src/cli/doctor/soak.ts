@@ -5,13 +5,13 @@ import { textOf, utf8 } from '../../shared/lib/bytes.ts';
 import { reasonOf } from '../failure.ts';
 import { msText } from './report.ts';
 import { faultsOf, type Seen } from './soak_history.ts';
-import { reportSoak, Tally, usageOf } from './soak_report.ts';
+import { reportSoak, Tally, Usage } from './soak_report.ts';
 import { EVENT_MS, expect, type Trial } from './store_checks.ts';
 
 const KEY = 'soak';
 const { clients, pauseMs, holdMs, lockSeconds, recoveryMs } = soakLimits;
 
-/** Writes, reads, watches and locks at a steady pace, and then checks what the clients have seen. */
+/** Writes, reads, watches and locks at a steady pace, and checks what the clients have seen. */
 export class Soak {
   readonly #trial: Trial;
   readonly #history: Seen[] = [];
@@ -33,7 +33,8 @@ export class Soak {
   async run(durationMs: number): Promise<void> {
     const { report, etcd, keys, signal } = this.#trial;
     expect((await keys.get('first').kv())?.version ?? 0, 1, 'the count of the first put');
-    const usage = await usageOf(etcd);
+    const usage = new Usage(etcd);
+    await usage.read();
     await using watcher = await keys.watch().key(KEY).create({ timeoutMs: EVENT_MS });
     const watching = this.#watch(watcher);
     report.line('ok', `the soak runs for ${msText(durationMs)}: deploy now, or stop the leader`);
@@ -41,24 +42,25 @@ export class Soak {
     const timeout = new AbortController();
     setTimeout(() => timeout.abort(), durationMs).unref();
     const over = AbortSignal.any([signal, timeout.signal]);
-    const loops = [() => this.#put(), () => this.#get(), () => this.#hold(over)].flatMap((step) =>
+    const loops = [() => this.#put(), () => this.#get(), () => this.#hold()].flatMap((step) =>
       Array.from({ length: clients }, async () => {
         // Random pauses make the calls overlap in every way.
         for (; !over.aborted; await sleep(2 * pauseMs * Math.random())) await step();
       }),
     );
-    await Promise.all(loops);
+    await Promise.all([...loops, usage.follow(over)]);
     const tookMs = performance.now() - startMs;
     const isSettled = await this.#settle();
     watcher.cancel();
     await watching;
+    await usage.read();
     reportSoak(report, {
       durationMs: tookMs,
       calls: this.#calls,
       events: this.#history.filter(({ kind }) => kind === 'event').length,
       terms: [...this.#terms].sort((a, b) => a - b),
       faults: [...this.#faults, ...(isSettled ? faultsOf(this.#history) : [])],
-      usage: [usage, await usageOf(etcd)],
+      usage: usage.total,
     });
   }
 
@@ -71,7 +73,9 @@ export class Soak {
       }
       return true;
     };
-    const serves = await eventually(async () => (await this.#put()) && this.#get());
+    const serves = await eventually(
+      async () => (await this.#put()) && (await this.#get()) && this.#hold(),
+    );
     if (serves && ((await eventually(() => this.#watched >= this.#read)) || !signal.aborted)) {
       return true;
     }
@@ -115,13 +119,14 @@ export class Soak {
     }
   }
 
-  async #hold(over: AbortSignal): Promise<void> {
+  async #hold(): Promise<boolean> {
     const { keys, leases } = this.#trial;
-    const waiting = keys.lock('soak-lock').ttl(lockSeconds).acquire({ signal: over });
-    const lock = await this.#calls.locks.count(waiting).catch((error: unknown) => {
-      if (!over.aborted) throw error;
-    });
-    if (!lock || lock instanceof EtcdError) return;
+    // The wait outlasts a holder whose release was lost.
+    const limits = { timeoutMs: 2_000 * lockSeconds };
+    const lock = await this.#calls.locks.count(
+      keys.lock('soak-lock').ttl(lockSeconds).acquire(limits),
+    );
+    if (lock instanceof EtcdError) return false;
     // A holder that knows of its loss is none. After this machine has slept, it cannot know yet.
     const holds = ([{ signal }, sinceMs]: [Lock, number]) =>
       !signal.aborted && Date.now() - sinceMs < 2 * holdMs;
@@ -136,5 +141,6 @@ export class Soak {
     await sleep(holdMs);
     this.#holders.delete(lock);
     await lock.release().catch(() => leases.push(lock.lease));
+    return true;
   }
 }

@@ -1,5 +1,7 @@
-import { type KindOfCost, readCost } from '../../browse/cost.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { readCost } from '../../browse/cost.ts';
 import { type Etcd, EtcdError } from '../../client/index.ts';
+import { soakLimits } from '../../shared/config/soak.ts';
 import { counted } from '../client/go_text.ts';
 import { reasonOf } from '../failure.ts';
 import { msText, type Report } from './report.ts';
@@ -40,9 +42,32 @@ export class Tally {
   }
 }
 
-/** Empty if the server has no meter, or the user may not read it. */
-export const usageOf = async (etcd: Etcd) =>
-  readCost(await etcd.maintenance.metrics().catch(() => '')).kinds;
+/** The growth of the cluster's meter. A restart sets that back, so this adds up short steps. */
+export class Usage {
+  /** By the meter's kinds. Null if the server has no meter, or the user may not read it. */
+  total: Record<string, number> | null = null;
+  readonly #last = new Map<string, number>();
+  readonly #etcd: Etcd;
+
+  constructor(etcd: Etcd) {
+    this.#etcd = etcd;
+  }
+
+  async read(): Promise<void> {
+    const { kinds } = readCost(await this.#etcd.maintenance.metrics().catch(() => ''));
+    for (const { kind, used } of kinds) {
+      if (used === null || !['worker', 'requests', 'rows_written', 'rows_read'].includes(kind))
+        continue;
+      const step = Math.max(0, Math.round(used - (this.#last.get(kind) ?? used)));
+      this.total = { ...this.total, [kind]: (this.total?.[kind] ?? 0) + step };
+      this.#last.set(kind, used);
+    }
+  }
+
+  async follow(signal: AbortSignal): Promise<void> {
+    while (await sleep(soakLimits.meterMs, true, { signal }).catch(() => false)) await this.read();
+  }
+}
 
 interface Result {
   readonly durationMs: number;
@@ -50,14 +75,13 @@ interface Result {
   readonly events: number;
   readonly terms: readonly number[];
   readonly faults: readonly string[];
-  /** Before and after. */
-  readonly usage: readonly (readonly KindOfCost[])[];
+  readonly usage: Usage['total'];
 }
 
 const FAULTS_SHOWN = 10;
 
 export function reportSoak(report: Report, result: Result): void {
-  const { calls, events, terms, faults } = result;
+  const { calls, events, terms, faults, usage } = result;
   for (const [name, tally] of Object.entries(calls)) {
     const { succeeded, failed, unknown, medianMs, p99Ms, slowestMs } = tally.toJSON();
     const counts = `${succeeded} succeeded, ${failed} failed, ${unknown} with an unknown outcome`;
@@ -76,7 +100,7 @@ export function reportSoak(report: Report, result: Result): void {
       'ok',
       `the soak saw ${counted(elections, 'election')}: terms ${terms[0]} to ${terms.at(-1)}`,
     );
-  const usage = reportUsage(report, result);
+  report.line(...describeUsage(usage));
   for (const fault of faults.slice(0, FAULTS_SHOWN)) report.line('FAIL', fault);
   if (faults.length > FAULTS_SHOWN) report.line('FAIL', `${faults.length} faults in all`);
   if (faults.length === 0) {
@@ -89,24 +113,9 @@ export function reportSoak(report: Report, result: Result): void {
   report.soak = { durationMs, ...calls, events, elections, terms, usage, faults };
 }
 
-function reportUsage(report: Report, { usage }: Result) {
-  const used = ['worker', 'requests', 'rows_written', 'rows_read'].map((name) => {
-    const [before, after] = usage.map((all) => all.find(({ kind }) => kind === name)?.used);
-    return Math.round((after ?? NaN) - (before ?? NaN));
-  });
-  // The meter begins anew each month.
-  if (!used.every((count) => count >= 0)) {
-    report.line(
-      'note',
-      "rows and requests are unknown: they need the metrics of all edgetcd members, and root's rights",
-    );
-    return null;
-  }
-  const [workerRequests, objectRequests, rowsWritten, rowsRead] = used;
-  const requests = `${workerRequests} requests of the Worker and ${objectRequests} of objects`;
-  report.line(
-    'ok',
-    `the meter counted ${requests}, ${rowsWritten} rows written and ${rowsRead} read`,
-  );
-  return { workerRequests, objectRequests, rowsWritten, rowsRead };
+function describeUsage(usage: Usage['total']): Parameters<Report['line']> {
+  if (!usage) return ['note', "rows and requests are unknown: they need edgetcd's /metrics"];
+  const { worker, requests, rows_written: written, rows_read: read } = usage;
+  const calls = `${worker} requests of the Worker and ${requests} of objects`;
+  return ['ok', `the meter counted about ${calls}, ${written} rows written and ${read} read`];
 }

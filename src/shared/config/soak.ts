@@ -10,6 +10,8 @@ export const soakLimits = {
   holdMs: 1_000,
   /** A lock with this TTL survives an election, and a lost release blocks it only briefly. */
   lockSeconds: 10,
+  /** The time between readings of the meter, and so the usage that a restart can hide. */
+  meterMs: 5_000,
   /** How long the end waits for the cluster, and for the watch: twice the longest stall. */
   recoveryMs: 60_000,
 } as const;
