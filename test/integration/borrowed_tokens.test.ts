@@ -159,3 +159,16 @@ it("the operator's commands take the first secret that is valid", async () => {
     expect([await run('cluster list'), await run(snapshot)]).toEqual([0, 0]);
   }
 });
+
+it.each(['', ' --here'])(
+  "a rejected token of login%s gives way to no earlier user's",
+  async (here) => {
+    const { url, ann, root } = await start();
+    const run = borrowing(url, { token: root });
+    execFileSync('git', ['init', '-q', process.cwd()]);
+    expect(await run(`login ${url} --as job --token ${ann}${here}`)).toBe(0);
+    expect([await run('get key'), await run('put key 1')]).toEqual([0, 13]);
+    expect(await run('user delete ann --user root:root')).toBe(0);
+    expect(await run('put key 1')).toBe(13);
+  },
+);

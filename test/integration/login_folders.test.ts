@@ -2,15 +2,11 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { factsOf } from '../../src/cli/access.ts';
 import { chooseTarget } from '../../src/cli/logins/choose_target.ts';
-import {
-  profilesPath,
-  readProfiles,
-  withLogin,
-  writeProfiles,
-} from '../../src/cli/logins/profiles.ts';
+import { withConfined, withPlain } from '../../src/cli/logins/confined.ts';
+import { profilesPath, readSaved, writeSaved } from '../../src/cli/logins/profiles.ts';
 import { textOf } from '../owner_model/machine.ts';
 
 /** The facts that tie a login to a folder, as real folders and git give them. */
@@ -128,6 +124,19 @@ it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
   [`${REMOTE}, mono b, origin b git@git.test:a.git`, { 'b/store': 'endpoints' }],
   [`store a, commit a, login a A, git clone a b, store b "account_id = '1'"`, { b: 'A' }],
   [`store a "account_id = '1'", login a A, cp -r a b, store c`, { b: 'A', c: 'refuses: A' }],
+  ['store a, commit a, store b, commit b, login a A, hook b', { b: 'endpoints' }],
+  [`${MONO}, mono b, mkdir c`, { b: 'refuses: A', c: 'A' }],
+  [`${MONO}, store b/apps/db, git init b`, { b: 'refuses: A' }],
+  [`${MONO}, workspace b`, { b: 'refuses: A', 'b/apps': 'refuses: A' }],
+  ['workspace a, login a/packages/db A, mv a b', { b: 'A' }],
+  ['mono a, login a A, mono b, git clone a c', { b: 'refuses: A', c: 'A' }],
+  [`${TEMPLATE}, here a A`, { a: 'A', b: 'refuses: A', 'b --profile prod': 'refuses: A' }],
+  [`${TEMPLATE}, here a A, rm -rf a, mv b a`, { a: 'refuses: A' }],
+  ['mono t, git clone t a, here a A, rm -rf a, git clone t a', { a: 'A' }],
+  ['store a, here a A, commit a, git init a/b', { a: 'A', 'a/b': 'refuses: A' }],
+  ['store a, here a A, mv a b', { b: 'refuses: A' }],
+  ['store a, mkdir a/b, here a/b B', { a: 'refuses: B', 'a/b': 'B' }],
+  ['store a, mkdir a/b, login a A, here a/b B', { a: 'A', 'a/b': 'B' }],
 ])('after %s, commands reach %j', (steps, targets) => {
   const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'edgetcd-')));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
@@ -135,9 +144,13 @@ it.skipIf(process.platform === 'win32').each<[string, Record<string, string>]>([
   const factsIn = (folder: string) => factsOf(env, join(cwd, folder));
   for (const step of steps.split(', ')) {
     const [verb, folder = '', endpoint = '', name = 'prod'] = step.split(' ');
-    if (verb === 'login') {
+    if (verb === 'hook') {
+      vi.stubEnv('GIT_DIR', join(cwd, folder, '.git'));
+      onTestFinished(() => void vi.unstubAllEnvs());
+    } else if (verb === 'login' || verb === 'here') {
+      const save = verb === 'here' ? withConfined : withPlain;
       const { place } = factsIn(folder);
-      writeProfiles(env, withLogin(readProfiles(env), place, name, { endpoints: [endpoint] }));
+      writeSaved(env, save(readSaved(env), place, name, { endpoints: [endpoint] }));
     } else execFileSync('sh', ['-ec', `${TOOLS}\n${step}`], { cwd, env, stdio: 'pipe' });
   }
   const reached = Object.keys(targets).map((it) => {

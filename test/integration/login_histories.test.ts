@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Choice, Flags } from '../../src/cli/logins/choose_target.ts';
+import { isConfined } from '../../src/cli/logins/login.ts';
 import {
   type Event,
   groupOf,
@@ -7,6 +8,7 @@ import {
   OUTSIDE,
   PLACES,
   replay,
+  withHere,
 } from '../owner_model/histories.ts';
 import { textOf } from '../owner_model/machine.ts';
 
@@ -104,4 +106,66 @@ describe.each([true, false])('after up to three logins or moves, with git: %s', 
     });
     expect(faults.slice(0, 1)).toEqual([]);
   });
+});
+
+/** The login with `--here` that counts in the place, by the history alone. */
+function confinedAt(history: readonly Event[], place: string, hasGit: boolean): Event | undefined {
+  const own = lastIn(history, place);
+  const outer = { '/repo/apps/web': '/repo', '/me/site': hasGit ? '' : '/me' }[place] ?? '';
+  const login = own ?? lastIn(history, outer);
+  if (!login?.isHere) return undefined;
+  const later = history.slice(history.indexOf(login));
+  return later.some((it) => !it.url && place.startsWith(it.place)) ? undefined : login;
+}
+
+function* brokenRules(history: readonly Event[], hasGit: boolean): Generator<string> {
+  const { machine, pathOf } = replay(history, hasGit);
+  const [last, earlier] = [history.at(-1), history.slice(0, -1)];
+  // A login that replaces another cluster's also ends the doubt that that one has caused.
+  const isAdded = last?.isHere && (lastIn(earlier, last.place) ?? last).url === last.url;
+  const before = isAdded && replay(earlier, hasGit).machine;
+  for (const place of PLACES) {
+    const [own, path] = [confinedAt(history, place, hasGit), pathOf(place)];
+    for (const flags of [{}, { profile: 'prod' }]) {
+      const choice = machine.choose(path, flags);
+      const used = choice.kind === 'login' ? [choice.login, ...choice.spares] : [];
+      if (own && textOf(choice) !== own.url) yield `it does not count in ${place}`;
+      if (own && `${used.map(isConfined)}` !== 'true') yield `another login steps in in ${place}`;
+      if (!own && used.some(isConfined)) yield `it is lent to ${place}`;
+      if (choice.kind === 'refusal') {
+        for (const {
+          name: profile,
+          profile: { endpoints },
+        } of choice.choices) {
+          const reached = textOf(machine.choose(path, { profile, endpoints }));
+          if (reached !== `${endpoints}`) yield `the printed flags fail in ${place}`;
+        }
+      } else if (!own && before && textOf(before.choose(path, flags)) !== textOf(choice)) {
+        yield `it leads to another choice in ${place}`;
+      }
+    }
+  }
+  const devs = ['/me/shop', '/repo/apps/store'];
+  for (const each of devs) machine.do(`dev ${pathOf(each)} local`);
+  for (const place of PLACES) {
+    const own = confinedAt(history, place, hasGit);
+    const reaches = (flags: Flags) => textOf(machine.choose(pathOf(place), flags)) === own?.url;
+    if (own && reaches({}) === devs.some((it) => it.startsWith(own.place))) yield `dev in ${place}`;
+    if (own && !reaches({ isRemote: true })) yield `--remote fails in ${place}`;
+  }
+}
+
+describe.each([true, false])('the rules of --here hold, with git: %s', (hasGit) => {
+  const check = (length: number, step = 1) => {
+    const faults = new Map<string, string>();
+    const all = [...histories(length)].flatMap(withHere);
+    for (const history of all.filter((_, at) => at % step === 0)) {
+      for (const rule of brokenRules(history, hasGit)) faults.set(rule, JSON.stringify(history));
+    }
+    expect(faults).toEqual(new Map());
+  };
+  it('after two logins or moves', () => check(2));
+  // All of them take minutes.
+  const step = Number(process.env['HISTORY_STEP'] ?? 13);
+  it('after three', { tags: ['nightly'], timeout: 600_000 }, () => check(3, step));
 });

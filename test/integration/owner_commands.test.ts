@@ -145,6 +145,85 @@ describe('a login', () => {
   });
 });
 
+it('a login with --here replaces a lent one, and stays confined through a switch', async () => {
+  await using world = new World(product);
+  const [shop, staging] = [await world.worker('shop'), await world.worker('staging')];
+  const inShop = { folder: world.project('shop') };
+  const below = { folder: join(inShop.folder, 'src') };
+  expect((await world.logIn(shop, 'prod', inShop)).errors).toMatch(/may borrow.*--here/);
+  await world.type('login --as prod --here', inShop);
+  await world.logIn(staging, 'staging --here', inShop);
+  await world.type('put key test', below);
+  await world.type('login --as prod', below);
+  expect((await world.logIn(staging, 'other', below)).errors).toContain('add --here');
+  await world.type('put key paid', inShop);
+  expect((await world.type('profiles', below)).output).toMatch(/^\* prod .* only in .*shop$/m);
+  const flags = /--profile .*/.exec((await world.type('del key')).errors)?.[0];
+  expect([(await world.type(`get key ${flags}`)).output, await get(staging)]).toEqual([
+    'key\npaid\n',
+    'test',
+  ]);
+  // An earlier release would lend what it can read.
+  for (const name of ['profiles.json', 'profiles.copy.json']) {
+    expect(readFileSync(join(world.home, 'edgetcd', name), 'utf8')).not.toContain('secret');
+  }
+  await world.type(`logout prod ${flags}`);
+  expect((await world.type('profiles', inShop)).output).toMatch(/^ {2}staging .*\n$/);
+});
+
+it('a snapshot or an export names the cluster that a login has chosen', async () => {
+  await using world = new World(product);
+  const { url } = await shopIn(world);
+  for (const line of ['snapshot a.db', 'snapshot save a.db', 'export']) {
+    expect((await world.type(line)).errors).toContain(`target: the default cluster at ${url}`);
+    const job = await world.type(`${line} --profile prod --endpoints ${url}/edgetcd`);
+    expect(job).toMatchObject({ code: 0, errors: '' });
+  }
+});
+
+describe('import --only-missing', () => {
+  const file = (world: World, lines: readonly object[]) =>
+    writeFileSync(join(world.home, 'a'), lines.map((it) => JSON.stringify(it)).join('\n'));
+
+  it('keeps later writes, also one between its read and its transaction', async () => {
+    await using world = new World(product);
+    const shop = await shopIn(world);
+    await shop.client().put('ended', 'old', { ttl: 5 });
+    await world.clock.advance(5_001);
+    file(
+      world,
+      ['key', 'ended', 'lost', 'raced'].map((key) => ({ key, value: 'open!' })),
+    );
+    const { output } = await world.type('import a --only-missing --dry-run');
+    expect(output.match(/^. \w+/gm)).toEqual(['+ ended', '+ lost', '+ raced']);
+    const fetch = shop.fetch.bind(shop);
+    vi.spyOn(shop, 'fetch').mockImplementation(async (url, init) => {
+      if (`${init?.body}`.includes('request_put')) await shop.client().put('raced', 'paid');
+      return fetch(url, init);
+    });
+    expect(await world.type('import a --only-missing')).toMatchObject({ code: 0 });
+    const values = ['key', 'ended', 'lost', 'raced'].map((key) => shop.client().get(key));
+    expect(await Promise.all(values)).toEqual(['paid', 'open!', 'open!', 'paid']);
+  });
+
+  it.each([0, 6])(
+    'restores metadata only with its value, %i MB later in the file',
+    async (length) => {
+      await using world = new World(product);
+      await shopIn(world);
+      const names = ['key', 'lost'];
+      file(world, [
+        ...names.map((key) => ({ key, value: 'open!' })),
+        ...Array.from({ length }, (_, i) => ({ key: `z${i}`, value: '-'.repeat(1e6) })),
+        ...names.map((key) => ({ key_base64: btoa(`\xff${key}`), value: '{"metadata":1}' })),
+      ]);
+      expect(await world.type('import a --only-missing')).toMatchObject({ code: 0 });
+      expect((await world.type('export key')).output).toBe('{"key":"key","value":"paid"}\n');
+      expect((await world.type('export lost')).output).toContain('"metadata":1');
+    },
+  );
+});
+
 it('the end of a second dev server does not hide the first', async () => {
   await using world = new World(product);
   const [shop, local, folder] = [

@@ -21,6 +21,7 @@ export const groupOf = (place: string) =>
 function foldersOf(hasGit: boolean): Record<string, Folder> {
   const git = (firstCommit: string) => (hasGit ? { firstCommit } : {});
   return {
+    '/me': {},
     '/me/shop': store('shop', git('shop')),
     '/acme/api': store('api', git('acme')),
     '/clone/api': store('api', git('acme')),
@@ -36,6 +37,8 @@ function foldersOf(hasGit: boolean): Record<string, Folder> {
 export interface Event {
   readonly place: string;
   readonly url?: string;
+  /** With `--here`. */
+  readonly isHere?: boolean;
 }
 
 /** Each login is at a new cluster, or at that of an earlier one. */
@@ -49,13 +52,23 @@ export function* histories(length: number, before: readonly Event[] = []): Gener
   }
 }
 
+/** The history with `--here` on each choice of its logins, but at least one. */
+export function withHere(history: readonly Event[]): Event[][] {
+  let all: Event[][] = [[]];
+  for (const event of history) {
+    const ways = event.url ? [event, { ...event, isHere: true }] : [event];
+    all = all.flatMap((before) => ways.map((it) => [...before, it]));
+  }
+  return all.slice(1);
+}
+
 export function replay(history: readonly Event[], hasGit: boolean) {
   const machine = new Machine(foldersOf(hasGit));
   let paths = PLACES;
   const pathOf = (place: string) => paths[PLACES.indexOf(place)] ?? place;
-  for (const { place, url } of history) {
+  for (const { place, url, isHere } of history) {
     const path = pathOf(place);
-    machine.do(url ? `login ${path} ${url}` : `move ${path} ${path}2`);
+    machine.do(url ? `${isHere ? 'here' : 'login'} ${path} ${url}` : `move ${path} ${path}2`);
     if (!url) paths = paths.map((each) => moved(each, path, `${path}2`));
   }
   return { machine, pathOf };

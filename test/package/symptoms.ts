@@ -93,7 +93,7 @@ export const SYMPTOMS: Record<string, Symptom> = {
     const secret = 'the-secret-after-the-leak-0123456789';
     await owner.run(`export EDGETCD_OPERATOR_TOKEN=${secret}
       echo ${secret} | npx edgetcd wrangler secret put EDGETCD_OPERATOR_TOKEN
-      npx edgetcd login ${owner.account.url} --as prod`);
+      npx edgetcd login ${owner.account.url} --as prod --here`);
     await recover({ REVISION });
     expect([await owner.visit(), owner.secret]).toEqual([visits + 1, secret]);
   },

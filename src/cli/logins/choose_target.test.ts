@@ -256,6 +256,34 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
       'refuses: blog,test',
     ],
   ],
+  "a monorepo's root": [
+    ['login /shop shop', '/repo', 'refuses: shop'],
+    ['login /shop shop', '/repo/scripts', 'refuses: shop', PROD],
+    ['login /shop shop', '/repo', 'shop', { ...PROD, endpoints: ['shop'] }],
+    ['login /fork fork', '/repo', 'refuses: fork'],
+    ['login /repo store', '/worktree', 'store'],
+    ['login /home other', '/repo', 'other'],
+    [`login /repo store, dev ${STORE} local`, '/repo', 'refuses: dev,store'],
+    [`login /home store, dev ${STORE} local`, WEB, 'refuses: dev,store'],
+    [`login /repo store, dev ${STORE} local`, '/repo', 'store', REMOTE],
+    ['login /repo store, dev /shop local', '/repo', 'store'],
+  ],
+  '--here': [
+    ['here /shop shop', '/shop/mailer', 'shop'],
+    ['here /shop shop, login /shop/mailer other', '/shop/mailer', 'other'],
+    ['here /shop shop, here /shop test test', '/shop', 'test'],
+    ['here /shop shop, here /shop test test', '/shop', 'shop', PROD],
+    ['here /shop shop, login /shop test test', '/shop', 'test'],
+    ['here /shop shop, 0.4.0 /home other', '/shop', 'shop'],
+    ['here /shop shop', '/shop', 'endpoints', { endpoints: ['shop'] }],
+    ['here /shop shop, here /blog blog', '/shop', 'blog', { ...PROD, endpoints: ['blog'] }],
+    ['here /blog blog blog-prod', '/shop', 'refuses: blog', { profile: 'blog-prod' }],
+    ['login /blog blog, here /blog blog', '/clone', 'refuses: blog'],
+    ['login /home other, here /repo store', '/home', 'other'],
+    ['login /home other, here /repo store', STORE, 'refuses: other,store'],
+    ['login /home other, here /repo store', '/worktree', 'refuses: other,store'],
+    ['login /repo store, login /blog blog, here /repo store', '/home', 'refuses: blog,store'],
+  ],
   dev: [
     ['login /shop shop, dev /shop local', '/shop/src', 'local'],
     ['login /shop shop, dev /shop', '/shop', 'starting'],
@@ -303,5 +331,20 @@ it.each<[Partial<Profile>, Partial<Profile>, object]>([
   machine.do(`login ${STORE} store`, later);
   for (const flags of [{}, PROD, { ...PROD, endpoints: ['store'] }]) {
     expect(machine.choose('/repo', flags)).toMatchObject({ login: { profile } });
+  }
+});
+
+it.each<[Partial<Profile>, Partial<Profile>, object]>([
+  [{ user: 'admin' }, { user: 'job' }, { user: 'job' }],
+  [{ user: 'admin' }, { token: 'job' }, { token: 'job' }],
+  [{ token: 'admin' }, { token: 'job' }, { token: 'job' }],
+  [{ user: 'job' }, { user: 'root' }, { user: 'job' }],
+  [{ read_only: true }, { user: 'job' }, { read_only: true }],
+])("after the store's %j, a login of %j at the root gives %j", (first, later, profile) => {
+  const machine = new Machine(FOLDERS);
+  machine.do(`login ${STORE} store`, first);
+  machine.do('login /repo store job', later);
+  for (const folder of ['/repo', '/repo/scripts', WEB]) {
+    expect(machine.choose(folder)).toMatchObject({ login: { profile } });
   }
 });
