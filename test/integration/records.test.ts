@@ -1,71 +1,32 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { Code, type Etcd, type EtcdOptions, EtcdValueError } from '../../src/client/index.ts';
+import { Code, EtcdValueError } from '../../src/client/index.ts';
 import {
   type Collection,
   collection,
-  type Records,
   records,
+  type Transaction,
 } from '../../src/client/records/index.ts';
 import { INDEXES_MAX } from '../../src/shared/config/records.ts';
 import { read } from '../manual/markdown.ts';
 import { ALL_CASES } from '../support/cases.ts';
 import { runHere } from '../support/cli/run.ts';
 import { reindexAll } from '../support/client/records.ts';
-import { releaseOf, Site } from '../support/testing/site.ts';
-import { SlowSite } from '../support/testing/slow_site.ts';
+import {
+  ANN,
+  bare,
+  idsOf,
+  release,
+  rigged,
+  taken,
+  times,
+  type User,
+  users,
+  visit,
+} from '../support/client/records_rig.ts';
+import { Site } from '../support/testing/site.ts';
 
 /** `edgetcd/records`, rule by rule. records_model.test.ts combines them at random. */
-
-const release = await releaseOf();
-
-interface User {
-  email?: string;
-  town?: string;
-  visits?: number;
-  note?: string;
-  until?: number;
-}
-const bare = collection<User>('users').expiresAt((user) => user.until);
-const users = bare.unique('email', (user) => user.email).index('town', (user) => user.town);
-const ANN = { email: 'ann', town: 'Mainz' };
-const visit = (old: User | null) => ({ ...old, visits: (old?.visits ?? 0) + 1 });
-const times = <T>(length: number, work: (i: number) => T) =>
-  Promise.all(Array.from({ length }, (_, i) => work(i)));
-const idsOf = ({ records }: { records: { id: string }[] }) => records.map(({ id }) => id);
-const taken = (index: string | null) => ({ name: 'EtcdTakenError', index, outcome: 'none' });
-
-interface Rig {
-  readonly slow: SlowSite;
-  readonly etcd: Etcd;
-  readonly db: Records;
-  /** @param before runs before each call, with its body */
-  client(options?: EtcdOptions, before?: (body: string) => unknown): Etcd;
-  callsOf(work: () => Promise<unknown>): Promise<number>;
-}
-
-/** A test on one member, in virtual time. */
-const rigged =
-  (test: (rig: Rig) => Promise<void>, variables = {}) =>
-  () =>
-    SlowSite.run(release, { members: 1, variables }, (slow) => {
-      let calls = 0;
-      const client: Rig['client'] = (options, before) => {
-        const fetch: Site['binding']['fetch'] = async (url, init) => {
-          calls++;
-          await before?.(`${init?.body}`);
-          return slow.site.binding.fetch(url, init);
-        };
-        return slow.site.client({ ...options, binding: { fetch } });
-      };
-      const callsOf: Rig['callsOf'] = async (work) => {
-        calls = 0;
-        await work();
-        return calls;
-      };
-      const etcd = client();
-      return test({ slow, etcd, db: records(etcd), client, callsOf });
-    });
 
 describe('the keys', () => {
   it(
@@ -143,6 +104,10 @@ describe('the keys', () => {
       await reindexAll(db, users);
       expect(idsOf(await db.list(users, { index: 'town' }))).toEqual(['a']);
       expect(idsOf(await db.list(users, { gt: 'b', lt: 'a' }))).toEqual([]);
+      await db.transact((tx) =>
+        tx.list(users, { gt: 'b', lt: 'a' }).then(() => tx.put(users, 'b', {})),
+      );
+      expect([await db.count(users), (await db.deleteMany(users, {})).count]).toEqual([2, 2]);
       await expect(db.get(collection('users2'), 'a')).rejects.toThrow('permission denied');
     }),
   );
@@ -186,6 +151,7 @@ describe('the keys', () => {
         await expect(fill()).rejects.toThrow('space exceeded');
         expect(await db.find(users, 'email', '0')).toMatchObject({ id: '0' });
         expect(await db.delete(users, '0')).toBe(true);
+        expect((await db.deleteMany(users, { index: 'email' })).count).toBeGreaterThan(0);
       },
       { ETCD_QUOTA_BACKEND_BYTES: '500000' },
     ),
@@ -263,6 +229,20 @@ describe('a transaction', () => {
   );
 
   it(
+    'throws that an id is taken, and not what follows from its being free',
+    rigged(async ({ db }) => {
+      await db.create(users, 'a', {});
+      const buy = (id: string) =>
+        db.transact(async (tx) => {
+          await tx.create(users, id, {});
+          throw new Error('sold out');
+        });
+      await expect(buy('a')).rejects.toMatchObject(taken(null));
+      await expect(buy('b')).rejects.toThrow('sold out');
+    }),
+  );
+
+  it(
     'gives an email to one of twenty sign-ups',
     rigged(async ({ client }) => {
       const errors = await times(20, (i) =>
@@ -274,6 +254,79 @@ describe('a transaction', () => {
     }),
   );
 });
+
+describe('an expired record', () => {
+  const ignorant = collection<User>('users');
+  const reads: Record<string, (tx: Transaction) => Promise<unknown>> = {
+    get: (tx) => tx.get(users, 'a'),
+    'a get without expiresAt': (tx) => tx.get(ignorant, 'a'),
+    'the last of 200 gets': async (tx) =>
+      (await times(200, (i) => tx.get(users, i < 199 ? `${i}` : 'a'))).pop(),
+    find: (tx) => tx.find(users, 'email', 'ann'),
+    list: async (tx) => (await tx.list(users, { index: 'town' })).records[0] ?? null,
+    update: (tx) => tx.update(users, 'a', (old) => old),
+  };
+  for (const [name, read] of Object.entries(reads)) {
+    it(
+      `is not in what a transaction returns or throws after ${name}`,
+      rigged(async ({ slow, db }) => {
+        for (const throws of [false, true]) {
+          await db.create(users, 'a', { ...ANN, until: Date.now() + 1_000 });
+          await slow.sleep(1_000);
+          const outcome = db.transact(async (tx) => {
+            await tx.get(users, 'first');
+            const seen = await read(tx);
+            return throws ? Promise.reject(seen) : seen;
+          });
+          expect(await outcome.catch((seen) => seen)).toBeNull();
+        }
+      }),
+    );
+  }
+
+  it(
+    'does not show behind a key that outlasts it',
+    rigged(async ({ slow, etcd, db }) => {
+      const calls: [() => Promise<unknown>, unknown][] = [
+        [() => db.find(users, 'email', 'ann'), null],
+        [() => db.list(users, { index: 'town' }).then(idsOf), []],
+        [() => db.updateMany(users, { index: 'town' }, (old) => old), { count: 0, cursor: null }],
+        [() => db.create(users, 'b', ANN), undefined],
+        [
+          async () => {
+            // The step ends before the expired record.
+            await db.transact((tx) => times(50, (i) => tx.put(bare, `${i}`, i ? {} : ANN)));
+            return (await db.reindex(users)).duplicates;
+          },
+          [],
+        ],
+      ];
+      for (const [call, result] of calls) {
+        await etcd.delete().prefix('users/');
+        await db.put(users, 'a', ANN);
+        await db.put(bare, 'a', { ...ANN, until: Date.now() + 1_000 });
+        await slow.sleep(1_000);
+        expect(await call(), `${call}`).toEqual(result);
+      }
+    }),
+  );
+});
+
+it(
+  'a cursor survives a bound that has moved past it',
+  rigged(async ({ db }) => {
+    await db.transact((tx) => times(7, (i) => tx.put(users, `${i}`, { town: `${i}` })));
+    for (const index of [undefined, 'town']) {
+      const rest = async (reverse: boolean, bounds: object) => {
+        const query: object = { index, reverse };
+        const { cursor } = await db.list(users, { ...query, limit: 4 });
+        return idsOf(await db.list(users, { ...query, ...bounds, cursor })).join('');
+      };
+      expect([await rest(false, { gt: '4' }), await rest(false, { lt: '2' })]).toEqual(['56', '']);
+      expect([await rest(true, { lt: '2' }), await rest(true, { gte: '3' })]).toEqual(['10', '']);
+    }
+  }),
+);
 
 it(
   'each mistake has a clear error, and changes nothing',
@@ -318,6 +371,29 @@ it(
       ['cursor', () => db.list(users, { cursor })],
       ['cursor', () => db.reindex(collection('posts'), { cursor })],
       ['cursor', () => db.list(users, { cursor: '%' })],
+      ['cursor', () => db.deleteMany(users, { index: 'town', cursor })],
+      [
+        'equal is undefined',
+        () => db.deleteMany(users, { index: 'town', equal: undefined as never }),
+      ],
+      ['prefix is undefined', () => db.updateMany(users, { prefix: undefined }, visit)],
+      ['undefined is not an option', () => db.deleteMany(users, undefined as never)],
+      ['town is not an option', () => db.deleteMany(users, { town: 'Bonn' } as never)],
+      ['and a function', () => db.updateMany(users, {}, null as never)],
+      ['without await', () => db.updateMany(users, {}, (async () => null) as never)],
+      ['unique index "email"', () => db.updateMany(users, {}, () => ({ email: 'same' }))],
+      ['limit is not an option', () => db.count(users, { limit: 1 } as never)],
+      ['cursor is not an option', () => db.transact((tx) => tx.list(users, { cursor } as never))],
+      [
+        'return an array',
+        () =>
+          db.put(
+            bare.indexEach('tag', () => 'a' as never),
+            'c',
+            {},
+          ),
+      ],
+      ['strip is not an option', () => collection('c', z.object({}), { strip: true } as never)],
       ['must consist of', () => collection('users/id')],
     ];
     for (const [text, mistake] of mistakes)
@@ -445,6 +521,20 @@ describe('an index', () => {
     }),
   );
 
+  it(
+    'reports a default that differs at each read, until an update stores it',
+    rigged(async ({ etcd, db }) => {
+      const Post = z.object({ at: z.number().default(() => Date.now()) });
+      const posts = collection('posts', Post).index('at', (post) => post.at);
+      await etcd.put('posts/id/a').json({ later: 1 });
+      expect((await reindexAll(db, posts)).invalid).toEqual(['a']);
+      await db.update(posts, 'a', (old) => old);
+      expect((await reindexAll(db, posts)).invalid).toEqual([]);
+      expect(idsOf(await db.list(posts, { index: 'at' }))).toEqual(['a']);
+      expect(await etcd.get('posts/id/a').json()).toMatchObject({ later: 1 });
+    }),
+  );
+
   it.runIf(ALL_CASES)(
     'has shorter pages if its records exceed a response',
     rigged(async ({ db }) => {
@@ -479,6 +569,27 @@ describe('the cost', () => {
   );
 
   it(
+    'of reads is shared, and deadlines add no call',
+    rigged(async ({ db, callsOf }) => {
+      const user = (i: number) => ({ email: `${i}`, town: `${i}`, until: Date.now() + 1e6 - i });
+      await db.transact((tx) => times(40, (i) => tx.create(users, `${i}`, user(i))));
+      const costs: [number, (tx: Transaction) => Promise<unknown>][] = [
+        [2, (tx) => times(40, (i) => tx.find(users, 'email', `${i}`))],
+        [2, (tx) => times(40, (i) => tx.list(users, { index: 'town', equal: [`${i}`] }))],
+        [2, (tx) => tx.get(users, 'none').then(() => times(40, (i) => tx.get(users, `${i}`)))],
+        [3, (tx) => tx.get(users, 'none').then(() => tx.find(users, 'email', '1'))],
+        [3, (tx) => tx.list(users, { index: 'town' }).then(() => tx.create(users, 'new', {}))],
+      ];
+      for (const [calls, work] of costs) {
+        expect(await callsOf(() => db.transact(work)), `${work}`).toBe(calls);
+      }
+      expect(await callsOf(() => db.list(users, { index: 'town' }))).toBe(2);
+      expect(await callsOf(() => db.count(users, { index: 'town' }))).toBe(1);
+      expect(await callsOf(() => db.deleteMany(users, { index: 'town' }))).toBe(3);
+    }),
+  );
+
+  it(
     'of a busy record is at most twice that of update()',
     rigged(async ({ db, client, callsOf }) => {
       const control = await callsOf(() =>
@@ -494,30 +605,48 @@ describe('the cost', () => {
 
   const count = Number(process.env['RECORDS'] ?? 400);
   it(
-    `of a page is the same at ${count} and ${10 * count} records`,
+    `of a page, a guarded list and a step is the same at ${count} and ${10 * count} records`,
     rigged(async ({ slow, db }) => {
       const rows: number[] = [];
+      const works: ((query: object) => Promise<number>)[] = [
+        async (query) => (await db.list(users, query)).records.length,
+        (query) =>
+          db.transact(async (tx) => {
+            const { records } = await tx.list(users, query);
+            await tx.create(users, `new ${rows.length}`, {});
+            return records.length;
+          }),
+        async (query) => (await db.updateMany(users, query, visit)).count,
+      ];
       for (let at = 0; at < 10 * count; ) {
         await db.transact((tx) =>
           times(40, (i) => {
             const id = (Math.imul(at + i, 0x9e3779b1) >>> 0).toString(36);
-            return tx.create(users, id, { email: id, town: `${i % 4}` });
+            return tx.create(users, id, { email: id, town: `${i % 8}` });
           }),
         );
         at += 40;
         if (at !== count && at !== 10 * count) continue;
-        await slow.sleep(60_000);
-        for (const reverse of [false, true]) {
+        for (const [reverse, work] of works.flatMap(
+          (each) =>
+            [
+              [false, each],
+              [true, each],
+            ] as const,
+        )) {
+          await slow.sleep(60_000);
           // A new instance has no rows in its caches.
           slow.deploy();
-          await db.get(users, 'none');
+          await db.update(users, 'first', visit);
           const before = slow.rowsRead;
-          const page = await db.list(users, { index: 'town', equal: ['1'], limit: 20, reverse });
-          expect(page.records).toHaveLength(20);
+          // The start has cached the records that the earlier cases have written or compared.
+          const town = `${rows.length >> 1}`;
+          expect(await work({ index: 'town', equal: [town], limit: 20, reverse })).toBe(20);
           rows.push(slow.rowsRead - before);
         }
       }
-      expect(rows.slice(2)).toEqual(rows.slice(0, 2));
+      console.log('rows read:', ...rows);
+      expect(rows.slice(6)).toEqual(rows.slice(0, 6));
     }),
     150 * count,
   );

@@ -1,4 +1,9 @@
-import type { Collection, Records, ReindexStep } from '../../../src/client/records/index.ts';
+import type {
+  ChangeStep,
+  Collection,
+  Records,
+  ReindexStep,
+} from '../../../src/client/records/index.ts';
 import type { Bounds } from '../../../src/client/records/keys.ts';
 
 /** The order that the reference promises, without any encoding. */
@@ -32,4 +37,16 @@ export async function reindexAll(db: Records, of: Collection) {
     duplicates: steps.flatMap((step) => step.duplicates),
     invalid: steps.flatMap((step) => step.invalid.map(({ id }) => id)),
   };
+}
+
+/** @returns the count of each step */
+export async function allSteps(step: (cursor: string | undefined) => Promise<ChangeStep>) {
+  const counts: number[] = [];
+  for (let cursor: string | undefined; counts.length < 200; ) {
+    const done = await step(cursor);
+    counts.push(done.count);
+    if (done.cursor === null) return counts;
+    cursor = done.cursor;
+  }
+  throw new Error('the steps do not end');
 }

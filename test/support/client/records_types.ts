@@ -1,6 +1,6 @@
 /** What the types of `edgetcd/records` accept and refuse. The compiler is the test. */
 import { z } from 'zod';
-import { collection, type Records } from '../../../src/client/records/index.ts';
+import { collection, type Records, type Transaction } from '../../../src/client/records/index.ts';
 
 interface Order {
   customer: string;
@@ -14,9 +14,14 @@ const orders = collection<Order>('orders')
   .index('customer', (order) => [order.customer, order.total])
   .index('state', (order) => order.state)
   .index('open', (order) => (order.state === 'open' ? [order.date, order.total > 9] : null))
+  .indexEach('tag', (order) => order.tags)
+  .indexEach('dated', (order) => order.tags?.map((tag) => [tag, order.date]))
   .unique('code', (order) => order.code);
 const Flag = z.object({ percent: z.number().default(100), since: z.coerce.date() });
-const flags = collection('flags', Flag).index('since', (flag) => flag.since);
+const flags = collection('flags', Flag, { stripUnknown: true }).index(
+  'since',
+  (flag) => flag.since,
+);
 
 export async function accepted(db: Records, order: Order): Promise<(string | undefined)[]> {
   await db.create(orders, 'o', order);
@@ -37,7 +42,12 @@ export async function accepted(db: Records, order: Order): Promise<(string | und
   await db.list(orders, { index: 'open', gte: order.date, lt: '2027', prefix: '2026' });
   await db.list(orders, { index: 'open', equal: [order.date] });
   await db.list(flags, { index: 'since', lt: new Date(), prefix: '2026' });
+  await db.count(orders, { index: 'dated', equal: ['a'], lt: order.date });
+  await db.updateMany(orders, { index: 'tag', prefix: 'a' }, (old) => ({ ...old, state: 'paid' }));
+  await db.deleteMany(orders, { index: 'customer', equal: ['a'], cursor: null });
+  const tx: Transaction = db;
   return [
+    (await tx.list(orders, { index: 'tag', equal: ['a'], limit: 3 })).records[0]?.value.date,
     (await db.find(orders, 'code', 'x'))?.value.date,
     (await db.list(orders)).records[0]?.value.customer,
     (await db.get(flags, 'f'))?.percent.toFixed(),
@@ -73,6 +83,18 @@ export function refused(db: Records): void {
   void db.list(orders, { equal: ['a'] });
   // @ts-expect-error a list is not a tuple of parts
   void orders.index('tags', (order) => order.tags);
+  // @ts-expect-error text is not a list
+  void orders.indexEach('letters', (order) => order.customer);
+  // @ts-expect-error a tag is text
+  void db.count(orders, { index: 'tag', equal: [1] });
+  // @ts-expect-error a count has no limit
+  void db.count(orders, { limit: 1 });
+  // @ts-expect-error a transaction has no cursor
+  void db.transact((tx) => tx.list(orders, { cursor: '' }));
+  // @ts-expect-error a partial record
+  void db.updateMany(orders, {}, () => ({ total: 30 }));
+  // @ts-expect-error a deletion needs a selection
+  void db.deleteMany(orders);
   // @ts-expect-error a stored date is text
   void orders.index('time', (order) => order.date.getTime());
 }
