@@ -6,6 +6,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -340,11 +341,13 @@ describe("the quick start's user", () => {
     expect(await site.text('http://app/')).toBe('visit 2');
   });
 
-  it('copies the files of the page on records, and their types pass', () => {
+  it('copies the files of the pages on records, and their types pass', () => {
     const folder = join(project, 'src', 'records');
     const client = "declare const etcd: import('edgetcd/client').Etcd;\n";
-    mkdirSync(folder);
-    for (const { code, directives, line } of blocksOf(read('docs/guide/records.md'))) {
+    mkdirSync(join(folder, 'node_modules'), { recursive: true });
+    symlinkSync(join(root, 'node_modules', 'zod'), join(folder, 'node_modules', 'zod'));
+    const pages = read('docs/guide/records.md') + read('docs/guide/records-many.md');
+    for (const { code, directives, line } of blocksOf(pages)) {
       const { file } = directives;
       writeFileSync(join(folder, file ?? `use${line}.ts`), file ? code : client + code);
     }

@@ -13,6 +13,27 @@ const BOARD = `
   const plain = collection('posts').expiresAt((post) => post.until);
   const posts = plain.index('score', (post) => post.score);
   const votes = collection('votes').unique('once', (vote) => [vote.post, vote.user]);
+  const marks = collection('marks')
+    .index('owner', (mark) => [mark.owner, mark.rank])
+    .indexEach('tag', (mark) => mark.tags);
+
+  async function bookmarks(etcd, db) {
+    const mine = { index: 'owner', equal: ['ann'] };
+    await db.create(marks, 'other', { owner: 'bob', rank: 0, tags: ['a'] });
+    await Promise.all(Array.from({ length: 10 }, (_, id) => db.transact(async (tx) => {
+      const rank = (await tx.list(marks, mine)).records.length;
+      if (rank < 3) await tx.create(marks, String(id), { owner: 'ann', rank, tags: ['a', 'b'] });
+    })));
+    const tagged = await db.count(marks, { index: 'tag', equal: ['a'] });
+    const move = (mark) => ({ ...mark, rank: mark.rank + 1.5 });
+    let cursor;
+    do ({ cursor } = await db.updateMany(marks, { ...mine, limit: 1, cursor }, move));
+    while (cursor);
+    const ranks = (await db.list(marks, mine)).records.map(({ value }) => value.rank);
+    do ({ cursor } = await db.deleteMany(marks, { ...mine, limit: 2, reverse: true, cursor }));
+    while (cursor);
+    return { tagged, ranks, left: await etcd.getAll().prefix('marks/').count() };
+  }
 
   export async function board(options) {
     const etcd = new Etcd({ ...options, timeoutMs: 60_000 });
@@ -31,9 +52,16 @@ const BOARD = `
     const scores = [...first.records, ...second.records].map(({ value }) => value.score);
     const expire = (await etcd.getAll().prefix('posts/').kvs()).map((kv) => kv.lease !== 0n);
     await db.delete(votes, (await db.find(votes, 'once', ['new', 'ann'])).id);
-    return { refused, scores, expire, keys: await etcd.getAll().prefix('votes/').count() };
+    const keys = await etcd.getAll().prefix('votes/').count();
+    return { refused, scores, expire, keys, marks: await bookmarks(etcd, db) };
   }`;
-const RESULT = { refused: ['once'], scores: [1, 0.5], expire: [true, true, true, true], keys: 2 };
+const RESULT = {
+  refused: ['once'],
+  scores: [1, 0.5],
+  expire: [true, true, true, true],
+  keys: 2,
+  marks: { tagged: 4, ranks: [1.5, 2.5, 3.5], left: 3 },
+};
 
 const WORKER = `${BOARD.replace('export ', '')}
 export default { async fetch(request, { ETCD: binding }) {

@@ -63,7 +63,7 @@ function namesOf(item: unknown): unknown[] {
 
 const fieldsOf = (item: unknown) => (isFields(item) ? Object.entries(item) : []);
 
-/** Finds the candidate that alone has most of an item's names. Any other shared field is a guess. */
+/** Finds the candidate that alone has most of an item's names. Another shared field is a guess. */
 function matcherOf(items: unknown[], candidates: ReadonlySet<number>) {
   const named = positionsBy(items.keys(), (at) => namesOf(items[at]));
   const sharing = positionsBy(candidates, (at) => fieldsOf(items[at]).map(printed));
