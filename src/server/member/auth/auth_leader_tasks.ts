@@ -1,6 +1,7 @@
 import { limits } from '../../../shared/config.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
+import type { ApplyResult } from '../../state/apply_result.ts';
 import { hasEtcdPassword } from '../../state/auth/auth_records.ts';
 import { ROOT } from '../../state/auth/permissions.ts';
 import type { MemberEnvironment } from '../environment.ts';
@@ -20,7 +21,7 @@ const RETRY_MS = 1_000;
 export class AuthLeaderTasks implements Part {
   readonly tasks = {
     tokenExpiry: {
-      nextMs: (isExact: boolean) => this.#expiryMs(isExact),
+      nextMs: (isExact: boolean) => this.#expiryMs(isExact || this.#haveTokensChanged),
       run: () => this.#sweep(),
     },
     tokenSweep: {
@@ -41,6 +42,8 @@ export class AuthLeaderTasks implements Part {
   #savedMs: number;
   /** The applied index at which this instance last read the tokens for that time. */
   #plannedIndex = -1;
+  /** The watchdog needs their time too, because a reset may come before the sleep. */
+  #haveTokensChanged = false;
   #isBootstrapping = false;
 
   constructor(environment: MemberEnvironment, node: Node, passwords: Passwords) {
@@ -51,6 +54,11 @@ export class AuthLeaderTasks implements Part {
     const saved = environment.disk.loadValue('tokenSweep');
     this.#dueMs = saved === null ? 0 : new BinaryReader(saved).varint();
     this.#savedMs = this.#dueMs;
+  }
+
+  applied({ command: { request } }: ApplyResult): void {
+    if (request.case === 'authLogin' || request.case === 'authTokensExpire')
+      this.#haveTokensChanged = true;
   }
 
   suspend(): void {
@@ -106,6 +114,7 @@ export class AuthLeaderTasks implements Part {
       this.#plannedIndex = appliedIndex;
       this.#dueMs = (this.#node.machine.tokens.lastExpiryMs ?? -1) + 1;
     }
+    this.#haveTokensChanged = false;
     return this.#dueMs || null;
   }
 
