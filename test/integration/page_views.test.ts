@@ -5,6 +5,7 @@ import { ANONYMOUS } from '../../src/shared/api/call.ts';
 import { FEATURE_LEVEL } from '../../src/shared/config/features.ts';
 import { limits } from '../../src/shared/config.ts';
 import { Isolate } from '../../src/testing/platform/isolate.ts';
+import { Store } from '../support/testing/pending_work.ts';
 import { eventsOf, WAIT } from '../support/testing/rooms.ts';
 import { releaseOf, Site } from '../support/testing/site.ts';
 
@@ -96,8 +97,8 @@ describe.each([1, 3])('a cold view of %i members', (members) => {
   });
 
   it('with puts at the pace of typing soon stays awake between them', async () => {
-    // With a retention, a single member records each sleep too.
-    await using site = await evicted(members, { ETCD_AUTO_COMPACTION_RETENTION: '1000h' });
+    // During the delay of features, a single member records each sleep too.
+    await using site = await evicted(members, { EDGETCD_FEATURE_DELAY: '72h' });
     const typing = async (etcd: Etcd) => {
       for (let i = 0; i < 10; i++) {
         await etcd.put('a', 'x');
@@ -135,6 +136,37 @@ describe.each([1, 3])('a cold view of %i members', (members) => {
     for (const work of [grant, fill, scan]) expect((await site.view(work))[0]).toContain('state');
   });
 });
+
+it.each([
+  ['beside a key that expires', 1, {}, {}],
+  ['of a key that is overdue each time', 1, {}, { ttl_ms: 1_000 }],
+  ['with backups', 1, { EDGETCD_BACKUP_INTERVAL: '24h' }, {}],
+  ['with a retention', 2, { ETCD_AUTO_COMPACTION_RETENTION: '24h' }, {}],
+])(
+  'a cold put %s writes %i rows at a single member, and a get none',
+  (_, rows, variables, fields) =>
+    Store.run(release, { members: 1, variables }, async (store) => {
+      const { slow } = store;
+      const statements = vi.spyOn(slow.site.object('m1').database, 'exec');
+      // Unlike the statements, this count has the alarms.
+      const rowsOf = async (call: () => Promise<unknown>) => {
+        const before = slow.rowsWritten;
+        statements.mockClear();
+        await call().then(() => slow.sleep(EVICTED_MS));
+        const samples = statements.mock.calls.filter(
+          ([query, name]) => query.includes('INTO') && name === 'usage',
+        );
+        return slow.rowsWritten - before - samples.length;
+      };
+      const [put, get] = [
+        () => rowsOf(() => store.put(fields)),
+        () => rowsOf(() => store.get({ key: btoa('far') })),
+      ];
+      // These give the task its time.
+      for (const _ of [1, 2, 3]) await put();
+      expect([await put(), await get(), await put(), await get()]).toEqual([rows, 0, rows, 0]);
+    }),
+);
 
 it.each(['m1', 'm2', 'm3'])(
   'a cold put at %s is in the batch that opens the term',

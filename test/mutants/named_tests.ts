@@ -34,6 +34,36 @@ export const NAMED_TESTS: readonly NamedTest[] = [
     file: 'test/sim/lone_member.test.ts',
     title: 'a downgrade writes the rows that earlier releases read',
   },
+  {
+    mutant: 'sleep-always-lasts',
+    file: 'test/integration/resets.test.ts',
+    title: 'the end of a key',
+  },
+  {
+    mutant: 'sleep-hides-a-backup',
+    file: 'test/integration/resets.test.ts',
+    title: 'the backup of a first change',
+  },
+  {
+    mutant: 'tasks-before-the-log',
+    file: 'test/integration/resets.test.ts',
+    title: 'a backup, if no sleep lasts',
+  },
+  {
+    mutant: 'candidate-drops-the-alarm',
+    file: 'test/integration/resets.test.ts',
+    title: 'a backup, after an earlier reset',
+  },
+  {
+    mutant: 'token-without-alarm',
+    file: 'test/integration/resets.test.ts',
+    title: 'the removal of a token',
+  },
+  {
+    mutant: 'samples-not-replayed',
+    file: 'test/integration/resets.test.ts',
+    title: 'the compaction of a further change',
+  },
   ...SILENT_LEADER_MUTANTS.map(({ name, title }) => ({
     mutant: name,
     file: 'src/server/raft/silent_leader.test.ts',

@@ -35,6 +35,19 @@ it('the alarm for the longest lease replaces the watchdog', async () => {
   });
 });
 
+it("a new instance finds its alarm's time in the runtime, and does not set it again", async () => {
+  await runInDurableObject(env.MEMBER.getByName('same time'), async (_, { storage }) => {
+    const atMs = Date.now() + limits.sweepMs;
+    await storage.setAlarm(atMs);
+    const counters = { rowsRead: 0, rowsWritten: 0 };
+    const alarm = new MemberAlarm(storage, counters);
+    await storage.sync();
+    await alarm.set(atMs);
+    expect([await storage.getAlarm(), counters.rowsWritten]).toEqual([atMs, 0]);
+    await alarm.set(null);
+  });
+});
+
 it('an alarm for the time 0, at which a first backup is due, is not refused', async () => {
   await runInDurableObject(env.MEMBER.getByName('at once'), async (_, { storage }) => {
     await expect(async () => storage.setAlarm(0)).rejects.toThrow('<= 0');

@@ -1,4 +1,5 @@
 import { limits } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
@@ -21,7 +22,7 @@ const RETRY_MS = 1_000;
 export class AuthLeaderTasks implements Part {
   readonly tasks = {
     tokenExpiry: {
-      nextMs: (isExact: boolean) => this.#expiryMs(isExact || this.#haveTokensChanged),
+      nextMs: (isExact: boolean) => this.#expiryMs(isExact),
       run: () => this.#sweep(),
     },
     tokenSweep: {
@@ -42,8 +43,9 @@ export class AuthLeaderTasks implements Part {
   #savedMs: number;
   /** The applied index at which this instance last read the tokens for that time. */
   #plannedIndex = -1;
-  /** The watchdog needs their time too, because a reset may come before the sleep. */
-  #haveTokensChanged = false;
+  /** The watchdog needs the time of a new token, because a reset may come before the sleep. */
+  #hasNewToken = false;
+  #isSweeping = false;
   #isBootstrapping = false;
 
   constructor(environment: MemberEnvironment, node: Node, passwords: Passwords) {
@@ -57,8 +59,7 @@ export class AuthLeaderTasks implements Part {
   }
 
   applied({ command: { request } }: ApplyResult): void {
-    if (request.case === 'authLogin' || request.case === 'authTokensExpire')
-      this.#haveTokensChanged = true;
+    if (request.case === 'authLogin') this.#hasNewToken = true;
   }
 
   suspend(): void {
@@ -108,13 +109,16 @@ export class AuthLeaderTasks implements Part {
   }
 
   /** One wake removes all tokens, after the last has expired. It plans the next for newer ones. */
-  #expiryMs(mayRead: boolean): number | null {
+  #expiryMs(isExact: boolean): number | null {
+    // A reset may still lose the proposal.
+    if (this.#isSweeping && !isExact) return this.#environment.wallClockMs() + RETRY_MS;
+    const mayRead = isExact || this.#hasNewToken;
+    this.#hasNewToken = false;
     const { appliedIndex } = this.#node.machine;
     if (mayRead && this.#dueMs === 0 && this.#plannedIndex !== appliedIndex) {
       this.#plannedIndex = appliedIndex;
       this.#dueMs = (this.#node.machine.tokens.lastExpiryMs ?? -1) + 1;
     }
-    this.#haveTokensChanged = false;
     return this.#dueMs || null;
   }
 
@@ -126,8 +130,12 @@ export class AuthLeaderTasks implements Part {
     if (!this.#node.machine.tokens.hasExpired(nowMs)) return;
     const value = { $typeName: 'edgetcd.AuthTokensExpire' } as const;
     const request = { case: 'authTokensExpire', value } as const;
-    // The next sweep repeats it.
-    proposeAsLeader(this.#environment, this.#node, request).catch(() => {});
+    const ended = () => {
+      this.#isSweeping = false;
+    };
+    this.#isSweeping = true;
+    // After a failure, the next sweep repeats it.
+    inBackground(proposeAsLeader(this.#environment, this.#node, request).then(ended, ended));
   }
 
   get #isRootLockedOut(): boolean {

@@ -1,6 +1,7 @@
 import { inBackground } from '../../../shared/lib/background.ts';
 import { textOf, utf8 } from '../../../shared/lib/bytes.ts';
 import type { AutoCompactionPlan } from '../../settings/auto_compaction_plan.ts';
+import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
@@ -22,6 +23,8 @@ export class AutoCompactor implements Part {
   readonly #node: Node;
   readonly #schedule: CompactionSchedule;
   readonly #plan: string;
+  /** The last entry of a lone member's earlier instances. Its own clock gave their times. */
+  readonly #replayedIndex: number;
   #isCompacting = false;
 
   constructor(environment: MemberEnvironment, node: Node, plan: AutoCompactionPlan) {
@@ -35,6 +38,19 @@ export class AutoCompactor implements Part {
     const saved = row?.plan === this.#plan ? row : null;
     const ageMs = saved === null ? 0 : Math.max(0, environment.wallClockMs() - saved.atMs);
     this.#schedule = compactionSchedule(plan, nowMs - ageMs, node.machine.revision, saved);
+    this.#replayedIndex = node.isAlone ? node.shownIndex : 0;
+  }
+
+  /**
+   * A reset before the sleep loses the samples of that wake. A lone member may start again only
+   * when they are due, so it takes them from its log. One with peers starts within seconds.
+   */
+  applied({ index, command, revision }: ApplyResult): void {
+    if (index > this.#replayedIndex) return;
+    const ageMs = Math.max(0, this.#environment.wallClockMs() - Number(command.timeMs));
+    const atMs = this.#environment.nowMs() - ageMs;
+    if (atMs >= this.#schedule.nextSampleMs) this.#schedule.sample(atMs, revision, false);
+    this.#schedule.reached?.(revision);
   }
 
   #sample(): void {
@@ -55,11 +71,11 @@ export class AutoCompactor implements Part {
     // The revision of this wake must not count for samples that were due before it.
     this.#sample();
     const environment = this.#environment;
-    const schedule = this.#schedule.suspend(environment.nowMs(), this.#node.machine.revision);
+    this.#schedule.reached?.(this.#node.machine.revision);
     const saved = JSON.stringify({
       atMs: environment.wallClockMs(),
       plan: this.#plan,
-      ...schedule,
+      ...this.#schedule.saved(environment.nowMs()),
     });
     environment.disk.saveValue('compactionSamples', utf8(saved));
   }

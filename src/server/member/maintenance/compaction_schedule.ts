@@ -18,8 +18,10 @@ export interface CompactionSchedule {
   compacted(nowMs: number, revision: number): void;
   /** When the next compaction is due if the revision stays; null if there will be none. */
   dueMs(revision: number): number | null;
-  /** The samples pause at this revision. @returns what the next instance needs, times as ages */
-  suspend(nowMs: number, revision: number): SavedSchedule;
+  /** The store had this revision before the next sample was due, so missed samples get it. */
+  reached?(revision: number): void;
+  /** What the next instance needs, with times as ages. */
+  saved(nowMs: number): SavedSchedule;
 }
 
 export interface SavedSchedule {
@@ -102,8 +104,11 @@ class PeriodicSchedule implements CompactionSchedule {
     return null;
   }
 
-  suspend(nowMs: number, revision: number): SavedSchedule {
+  reached(revision: number): void {
     this.#asleepAt = revision;
+  }
+
+  saved(nowMs: number): SavedSchedule {
     return {
       lastRevision: this.#lastRevision,
       asleepAt: this.#asleepAt,
@@ -155,7 +160,7 @@ class RevisionSchedule implements CompactionSchedule {
     return this.#due(revision) === null ? null : this.nextSampleMs;
   }
 
-  suspend(nowMs: number): SavedSchedule {
+  saved(nowMs: number): SavedSchedule {
     return { lastRevision: this.#lastRevision, untilCheckMs: this.nextSampleMs - nowMs };
   }
 
