@@ -1,12 +1,16 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 import type { Bill } from '../../src/cli/conditions/meter.ts';
 import { BILL_PATH } from '../../src/cli/conditions/with_conditions.ts';
+import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 import { HOST } from '../../src/node/supervisor/ports.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
 import { startWorkerd, type WorkerdSpec } from '../../src/node/supervisor/workerd.ts';
+import { compatibilityDate, compatibilityFlags } from '../../src/node/supervisor/workerd_config.ts';
+import { workerdProgram } from '../../src/node/supervisor/workerd_program.ts';
 import { billing, prices } from '../../src/shared/config/prices.ts';
 import { findFirstPort } from '../system.ts';
 
@@ -37,6 +41,31 @@ export async function deploy(
   });
   stops.push(() => process.stop().then(() => rmSync(persistPath, { recursive: true })));
   return memberUrl(port);
+}
+
+/** Deploys the Worker at this path with a root password. `/evict` evicts its objects at once. */
+export async function deployEvicting(
+  path: string,
+  members: number,
+  variables: Readonly<Record<string, string>>,
+  stops: (() => Promise<void>)[],
+): Promise<string> {
+  const script = await bundleWorker(path);
+  const entry = readFileSync(fileURLToPath(new URL('evicting_entry.mjs', import.meta.url)), 'utf8');
+  const runtime = {
+    program: workerdProgram,
+    args: ['--experimental'],
+    compatibilityDate,
+    compatibilityFlags: [...compatibilityFlags, 'unsafe_module'],
+  };
+  const bindings = {
+    // Each view meets a gateway that knows nothing of its cluster.
+    EDGETCD_CONDITIONS: JSON.stringify({ syncMs: SYNC_MS, gatewayRequests: 1 }),
+    EDGETCD_RECLAIM_SPACE: 'all',
+    ETCD_ROOT_PASSWORD: crypto.randomUUID(),
+    ...variables,
+  };
+  return deploy({ script, entry, runtime, bindings }, members, stops);
 }
 
 /** Repeats a request until the new deployment serves it. */

@@ -34,3 +34,9 @@ export const PLAIN_VIEWS: Readonly<Record<ViewName, readonly string[]>> = {
   'put under a lock': ['put a'],
   'login, get': ['range a'],
 };
+
+/** Removes all history, and flushes. */
+export async function compactAll(etcd: Etcd): Promise<void> {
+  const { header } = await etcd.call('/v3/maintenance/status', {});
+  await etcd.call('/v3/kv/compaction', { revision: header?.revision ?? 0, physical: true });
+}

@@ -1,14 +1,10 @@
-import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { Bill } from '../../src/cli/conditions/meter.ts';
-import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
-import { compatibilityDate, compatibilityFlags } from '../../src/node/supervisor/workerd_config.ts';
-import { workerdProgram } from '../../src/node/supervisor/workerd_program.ts';
 import { median } from '../summary.ts';
 import { fixed, renderRows } from '../table.ts';
-import { billBy, billOf, deploy, dollarsOf, post, SYNC_MS, untilServed } from './deployment.ts';
+import { billBy, billOf, deployEvicting, dollarsOf, post, untilServed } from './deployment.ts';
 import { PLAIN_VIEWS, VIEWS, type ViewName } from './view_list.ts';
 
 /** Enough for a flush and for samples of the cost meter. */
@@ -66,8 +62,13 @@ export async function measureViews(against: string | null, signal: AbortSignal):
   ];
   try {
     const apps: App[] = [];
-    for (const { layout, folder } of subjects)
-      apps.push(new App(await start(layout, folder, stops), layout.members === 0, signal));
+    for (const { layout, folder } of subjects) {
+      const { members, variables } = layout;
+      const path = join(folder, members ? 'view_worker.ts' : '../regions/object_worker.ts');
+      apps.push(
+        new App(await deployEvicting(path, members, variables, stops), members === 0, signal),
+      );
+    }
     const columns = await Promise.all(apps.map((app) => app.measure()));
     const tables = Object.entries(TABLES).map(([title, cell]) => {
       const rows = NAMES.map((name, i) => [name, ...columns.map((all) => cell(all[i] ?? []))]);
@@ -77,32 +78,6 @@ export async function measureViews(against: string | null, signal: AbortSignal):
   } finally {
     await Promise.all(stops.map((stop) => stop()));
   }
-}
-
-async function start(
-  { members, variables }: (typeof LAYOUTS)[number],
-  folder: string,
-  stops: (() => Promise<void>)[],
-): Promise<string> {
-  const pathOf = (name: string) => join(folder, name);
-  const script = await bundleWorker(
-    pathOf(members ? 'view_worker.ts' : '../regions/object_worker.ts'),
-  );
-  const entry = readFileSync(pathOf('evicting_entry.mjs'), 'utf8');
-  const runtime = {
-    program: workerdProgram,
-    args: ['--experimental'],
-    compatibilityDate,
-    compatibilityFlags: [...compatibilityFlags, 'unsafe_module'],
-  };
-  const bindings = {
-    // Each view meets a gateway that knows nothing of its cluster.
-    EDGETCD_CONDITIONS: JSON.stringify({ syncMs: SYNC_MS, gatewayRequests: 1 }),
-    EDGETCD_RECLAIM_SPACE: 'all',
-    ETCD_ROOT_PASSWORD: crypto.randomUUID(),
-    ...variables,
-  };
-  return deploy({ script, entry, runtime, bindings }, members, stops);
 }
 
 class App {
