@@ -366,7 +366,8 @@ describe("the quick start's user", () => {
     const [, id = ''] = /\+(\w{8})$/m.exec(await owner.run('npx edgetcd version')) ?? [];
     const next = publishNextBuild(id);
     let output = '';
-    for (const block of blocksOf(read('docs/operation/production.md'))) {
+    const pages = read('docs/operation/production.md') + read('docs/operation/upgrades.md');
+    for (const block of blocksOf(pages)) {
       output += await owner.follow(block);
     }
     expect(output).toMatch(
