@@ -148,6 +148,17 @@ describe('the binding', () => {
     }
   });
 
+  it('gives both stores the parallel writes of a key in the same order', async () => {
+    const { old, store, clock, client, pause } = await start(FROM);
+    // The first write has the slowest response.
+    const delays = [1, 2_000];
+    old.travel = () => pause(delays.shift() ?? 1);
+    const both = new BothStores(client().namespace('kv/'), old as unknown as KVNamespace, pause);
+    const writes = [both.put('session', '1', {}), pause(500).then(() => both.delete('session'))];
+    await clock.hurry(Promise.all(writes), 60_000);
+    expect([old.item('session'), await store.get('session')]).toEqual([null, null]);
+  });
+
   it('changes neither store if one of them refuses the write', async () => {
     const { old, client, binding } = await start(FROM);
     await expect(binding().put('a', new Uint8Array(1_570_000))).rejects.toThrow('at most');
@@ -233,6 +244,17 @@ describe('kv copy', () => {
     expect(await store.get('session')).toBeNull();
   });
 
+  it('brings back no key that the app deletes between its read and its write', async () => {
+    const { old, store, clock, fetch, binding, copy } = await start(FROM);
+    await old.put('session', '1');
+    const late: Send = async (url, init) => {
+      if (String(init?.body).includes('request_put')) await binding().delete('session');
+      return fetch(url, init);
+    };
+    expect(await clock.hurry(copy(late), 600_000)).toEqual(new Map());
+    expect(await store.get('session')).toBeNull();
+  });
+
   it('moves large and expiring values within low limits, and names the rest', async () => {
     const app = await start(FROM, { ETCD_MAX_REQUEST_BYTES: '600000', ETCD_MAX_TXN_OPS: '8' });
     const { old, store, command } = app;
@@ -294,7 +316,7 @@ describe('kv copy', () => {
   });
 });
 
-const SEEDS = Array.from({ length: Number(process.env['KV_SEEDS'] ?? 4) }, (_, i) => i + 1);
+const SEEDS = Array.from({ length: Number(process.env['KV_SEEDS'] ?? 6) }, (_, i) => i + 1);
 
 it.each(SEEDS)('the stores agree after each run that succeeds, with seed %i', async (seed) => {
   const isBack = seed % 2 === 0;
@@ -333,17 +355,20 @@ it.each(SEEDS)('the stores agree after each run that succeeds, with seed %i', as
   const visit = (name: string) => writes.push(write(both, name).catch(() => {}));
 
   const run = async (requests: number, mayChange: boolean): Promise<boolean> => {
-    let left = requests;
+    let [left, bursts] = [requests, 2];
     const send = lossy(() => left-- <= 0);
     // The app writes where it hurts: just when the copy reads or writes, and twice at once.
     const amidWrites: Send = async (url, init) => {
       const body = String(init?.body);
-      if (body.includes('min_mod_revision') && old.failures > 0) {
-        // The command promises nothing for a write that fails after it has read the marks.
-        old.failures = 0;
+      const isScan = body.includes('min_mod_revision') && old.failures > 0;
+      if (isScan || (/request_put|"write"/.test(body) && bursts-- > 0)) {
+        if (isScan) old.failures = 0.5;
+        for (const name of names) if (chance(0.15)) visit(name);
         await Promise.all(writes);
       }
-      const touched = body.match(/(?<=")k\d+(?=")/g)?.filter(() => chance(0.15)) ?? [];
+      // The command promises nothing for a write that fails after it has read the marks.
+      if (isScan) old.failures = 0;
+      const touched = body.match(/(?<=")k\d+(?=")/g)?.filter(() => chance(0.05)) ?? [];
       for (const name of touched) for (let n = intBetween(prng, 1, 2); n > 0; n--) visit(name);
       if (chance(0.1)) visit(`k${intBetween(prng, 0, 79)}`);
       if (chance(0.05)) visit('k0');
@@ -357,19 +382,17 @@ it.each(SEEDS)('the stores agree after each run that succeeds, with seed %i', as
     return problems?.size === 0;
   };
 
-  let successes = 0;
-  for (let attempt = 0; successes < 2; attempt++) {
+  for (let attempt = 0, hasSucceeded = false; !hasSucceeded; attempt++) {
     expect(attempt).toBeLessThan(12);
-    const requests = attempt < 2 && chance(0.6) ? intBetween(prng, 20, 70) : Infinity;
-    if (!(await clock.hurry(run(requests, attempt > 1), 3_600_000))) continue;
-    successes++;
-    const [values, { keys }] = [await store.get(names), await store.list()];
-    const inEtcd = keys.map((key) => ({ ...key, value: values.get(key.name) }));
-    const inKv = names.toSorted().flatMap((name) => {
-      const item = old.item(name);
-      const expiration = item?.expiration && expect.closeTo(item.expiration, -1);
-      return item ? [{ ...item, name, value: `${item.value}`, expiration }] : [];
-    });
-    expect(inEtcd).toEqual(inKv);
+    const requests = attempt < 2 && chance(0.5) ? intBetween(prng, 20, 70) : Infinity;
+    hasSucceeded = await clock.hurry(run(requests, attempt > 0 && chance(0.7)), 3_600_000);
   }
+  const [values, { keys }] = [await store.get(names), await store.list()];
+  const inEtcd = keys.map((key) => ({ ...key, value: values.get(key.name) }));
+  const inKv = names.toSorted().flatMap((name) => {
+    const item = old.item(name);
+    const expiration = item?.expiration && expect.closeTo(item.expiration, -1);
+    return item ? [{ ...item, name, value: `${item.value}`, expiration }] : [];
+  });
+  expect(inEtcd).toEqual(inKv);
 });
