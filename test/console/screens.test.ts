@@ -1,4 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { EtcdKV } from '../../src/client/adapters/kv.ts';
+import { collection, records } from '../../src/client/records/index.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { StartedCommand } from '../e2e/cluster.ts';
 import { allowEditing, Site } from './site.ts';
@@ -36,6 +38,20 @@ describe('each screen does its work', () => {
     expect(await etcd.get('plan/b')).toBe('kept');
     await page.getByRole('button', { name: 'Undo', exact: true }).click();
     await expect.poll(() => etcd.get('plan/a').exists(), { timeout: 20_000 }).toBe(false);
+  });
+
+  it('Changes and Keys: name the key of metadata, and the number in an index', async () => {
+    const shop = site.etcd.namespace('shop/');
+    const orders = collection<{ total: number }>('orders').index('total', (order) => order.total);
+    await records(shop).create(orders, 'o7', { total: 25 });
+    await new EtcdKV(shop).put('logo', 'a picture', { metadata: { type: 'image/png' } });
+    const changes = await site.visit('#/changes?prefix=shop/');
+    await changes.getByRole('option', { name: /metadata of ?shop\/logo/ }).click();
+    await changes.getByRole('heading', { name: /metadata of ?shop\/logo/ }).waitFor();
+    expect(await changes.locator('.hex').count()).toBe(0);
+    const keys = await site.visit('#/keys?prefix=shop/orders/by-total/');
+    await keys.getByRole('option', { name: /^25 ?#c039000000000000/ }).click();
+    await keys.getByRole('link', { name: /^25 ?#c039000000000000/ }).waitFor();
   });
 
   it('Changes: shows the deletions of a restore first, and undoes one revision', async () => {

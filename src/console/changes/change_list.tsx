@@ -1,4 +1,5 @@
-import { Bytes, counted, number, Text } from '../ui/text.tsx';
+import { KeyName } from '../ui/key_name.tsx';
+import { counted, number, Text } from '../ui/text.tsx';
 import { Time } from '../ui/time.tsx';
 import { VirtualList } from '../ui/virtual_list.tsx';
 import type { ChangeLog } from './change_log.ts';
@@ -52,7 +53,7 @@ function Row({ change }: { readonly change: ListedChange }) {
       <Kind of={change} />
       <div class="change">
         <span class="name">
-          <Bytes bytes={key} />
+          <KeyName of={key} />
         </span>
         <span class="muted">
           {expiredMs > 0 && 'expired '}

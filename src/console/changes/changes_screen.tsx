@@ -5,9 +5,9 @@ import { hasClass } from '../../shared/api/errors/classify.ts';
 import { EMPTY_BYTES, equalBytes, mapKey } from '../../shared/lib/bytes.ts';
 import { route } from '../route.ts';
 import { Breadcrumb } from '../ui/breadcrumb.tsx';
+import { KeyName } from '../ui/key_name.tsx';
 import { ReadableFolders } from '../ui/readable_folders.tsx';
 import { Empty, Problem, ScreenHead } from '../ui/screen.tsx';
-import { Bytes } from '../ui/text.tsx';
 import { ChangeList } from './change_list.tsx';
 import { type ChangeLog, NOW } from './change_log.ts';
 import type { Past } from './plan.ts';
@@ -43,7 +43,7 @@ function ChangesOf({ name, prefix }: Props) {
   }, [isFuture]);
   const isDenied = problem !== null && hasClass(problem, 'denied');
   const isEmpty = log.isComplete && log.changes.length === 0;
-  const about = name ? <Bytes bytes={name} /> : <Breadcrumb prefix={prefix} screen="changes" />;
+  const about = name ? <KeyName of={name} /> : <Breadcrumb prefix={prefix} screen="changes" />;
   return (
     <div class={at === NOW && place.from === 0 ? 'changes' : 'changes in-past'}>
       <ScreenHead title="Changes" about={about} />

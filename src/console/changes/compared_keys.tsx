@@ -1,7 +1,8 @@
 import { useState } from 'preact/hooks';
 import type { Keys } from '../../browse/keys.ts';
+import { KeyName } from '../ui/key_name.tsx';
 import { Problem } from '../ui/screen.tsx';
-import { Bytes, counted, Text } from '../ui/text.tsx';
+import { counted, Text } from '../ui/text.tsx';
 import { VirtualList } from '../ui/virtual_list.tsx';
 import type { Compared } from './comparison.ts';
 import { Brief, Difference } from './difference.tsx';
@@ -67,7 +68,7 @@ function DifferentKey({ row }: RowProps) {
     <>
       <Kind of={row} />
       <span class="name">
-        <Bytes bytes={row.key} />
+        <KeyName of={row.key} />
       </span>
       <Brief of={row} />
     </>
@@ -79,7 +80,7 @@ function PastKey({ row: { key, before, after, isEqual } }: RowProps) {
   return (
     <>
       <span class="name">
-        <Bytes bytes={key} />
+        <KeyName of={key} />
       </span>
       <span class="brief">{before && <Text text={lineOf(before)} />}</span>
       <span class="since">

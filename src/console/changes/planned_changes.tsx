@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { KINDS, type Summary } from '../../browse/summary.ts';
+import { keyText } from '../ui/key_name.tsx';
 import { counted, number, plainText } from '../ui/text.tsx';
 import { Kind } from './compared_keys.tsx';
 import { Brief } from './difference.tsx';
@@ -89,8 +90,8 @@ const CONTEXT = 10;
 
 /** Leaves out the middle of a long common prefix. The rest of a key wraps, and is never cut. */
 function shortener(keys: readonly Uint8Array[]): (key: Uint8Array) => string {
-  const [first = [], ...others] = keys.map((key) => [...plainText(key)]);
+  const [first = [], ...others] = keys.map((key) => [...keyText(key)]);
   const differing = first.findIndex((each, at) => others.some((other) => other[at] !== each));
-  if (differing <= 2 * CONTEXT + 1) return plainText;
-  return (key) => [...plainText(key)].toSpliced(CONTEXT, differing - 2 * CONTEXT, '…').join('');
+  if (differing <= 2 * CONTEXT + 1) return keyText;
+  return (key) => [...keyText(key)].toSpliced(CONTEXT, differing - 2 * CONTEXT, '…').join('');
 }

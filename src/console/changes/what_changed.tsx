@@ -3,7 +3,8 @@ import { useEffect, useState } from 'preact/hooks';
 import { equalBytes, mapKey } from '../../shared/lib/bytes.ts';
 import { isEditing } from '../connection.ts';
 import { linkTo } from '../route.ts';
-import { Bytes, counted } from '../ui/text.tsx';
+import { KeyName } from '../ui/key_name.tsx';
+import { counted } from '../ui/text.tsx';
 import { Kind } from './compared_keys.tsx';
 import { Brief, Difference } from './difference.tsx';
 import type { ListedChange } from './listed_change.ts';
@@ -34,7 +35,7 @@ export function WhatChanged({ changes, chosen, choose, restore, isSingle }: Prop
       <ChangedKeys changes={changes} shown={shown} choose={choose} />
       <div class="changed-key">
         <h2>
-          <Bytes bytes={key} />
+          <KeyName of={key} />
         </h2>
         {!isSingle && (
           <a class="button" href={linkTo('changes', { key, rev: revision })}>
@@ -90,7 +91,7 @@ function ChangedKeys({ changes, shown, choose }: KeysProps) {
             >
               <Kind of={change} />
               <span class="name">
-                <Bytes bytes={change.key} />
+                <KeyName of={change.key} />
               </span>
               <Brief of={change} />
             </button>

@@ -2,7 +2,8 @@ import { Clock3, File, Folder as FolderIcon } from 'lucide-preact';
 import type { Entry } from '../../browse/folders.ts';
 import { mapKey } from '../../shared/lib/bytes.ts';
 import { goTo } from '../route.ts';
-import { Bytes, number } from '../ui/text.tsx';
+import { KeyName } from '../ui/key_name.tsx';
+import { number } from '../ui/text.tsx';
 import { VirtualList } from '../ui/virtual_list.tsx';
 import type { Folder } from './folder.ts';
 import { Preview } from './preview.tsx';
@@ -41,7 +42,7 @@ function Row({ entry, depth }: { readonly entry: Entry | undefined; readonly dep
     <>
       <Icon size={15} aria-hidden class={isFolder ? 'icon folder-icon' : 'icon'} />
       <span class="name">
-        <Bytes bytes={name.subarray(depth)} />
+        <KeyName of={name} from={depth} />
       </span>
       {kv !== null && <Preview entry={entry} />}
       {kv !== null && kv.lease !== 0n && <Clock3 size={13} aria-label="expires" />}

@@ -3,8 +3,9 @@ import { useEffect, useState } from 'preact/hooks';
 import { equalBytes } from '../../shared/lib/bytes.ts';
 import { client } from '../connection.ts';
 import { goTo } from '../route.ts';
+import { KeyName } from '../ui/key_name.tsx';
 import { Empty, Problem } from '../ui/screen.tsx';
-import { Bytes, counted } from '../ui/text.tsx';
+import { counted } from '../ui/text.tsx';
 import { VirtualList } from '../ui/virtual_list.tsx';
 import { Search } from './search.ts';
 
@@ -43,7 +44,7 @@ export function SearchResults({ text, prefix, selected }: Props) {
         }}
         row={(index) => (
           <span class="name">
-            <Bytes bytes={found[index]?.subarray(prefix.length) ?? new Uint8Array(0)} />
+            <KeyName of={found[index] ?? prefix} from={prefix.length} />
           </span>
         )}
       />

@@ -3,6 +3,7 @@ import { Fragment } from 'preact';
 import { SLASH } from '../../browse/folders.ts';
 import { linkTo } from '../route.ts';
 import type { ScreenName } from '../screens.ts';
+import { KeyName } from './key_name.tsx';
 import { Bytes } from './text.tsx';
 
 interface Props {
@@ -24,13 +25,14 @@ export function Breadcrumb({ prefix, screen = 'keys' }: Props) {
         <House size={15} aria-label="All keys" />
       </a>
       {folders.map((folder, i) => {
-        const name = folder.subarray(folders[i - 1]?.length ?? 0, -1);
+        const from = folders[i - 1]?.length ?? 0;
+        const name = folder.subarray(from, -1);
         return (
           <Fragment key={i}>
             {name.length > 0 && <span class="muted">/</span>}
             <a href={linkTo(screen, { prefix: folder })}>
               {/* Keys such as /registry/pods begin with a folder without a name. */}
-              {name.length > 0 ? <Bytes bytes={name} /> : '/'}
+              {name.length > 0 ? <KeyName of={folder.subarray(0, -1)} from={from} /> : '/'}
             </a>
           </Fragment>
         );
