@@ -9,9 +9,10 @@ import {
 } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { build } from 'esbuild';
+import { build, type Plugin } from 'esbuild';
 import type { EtcdKV } from '../../src/client/adapters/kv.ts';
 import type * as client from '../../src/client/index.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { THIS_CHECKOUT, type Release as Worker } from '../support/testing/site.ts';
 import { extractSource } from '../upgrade/release.ts';
 import { IsolatePool } from './isolate_pool.ts';
@@ -66,6 +67,27 @@ function commitOf(source: string): string {
   }
 }
 
+/**
+ * One copy of the Worker serves all gateways of all runs, each with a namespace of its own. They
+ * stand for separate isolates, so they must not share what a gateway keeps for all of its envs.
+ */
+const gatewayPerIsolate: Plugin = {
+  name: 'gateways',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /src.worker\.ts$/ }, ({ path }) => {
+      const separate = `const gateways = new WeakMap();
+        const of = ({ MEMBER }) =>
+          gateways.get(MEMBER) ?? gateways.set(MEMBER, createGateway()).get(MEMBER);
+        export default {
+          ...gateway,
+          fetch: (request, env, options) => of(env).fetch(request, env, options),
+          binding: (env, options) => of(env).binding(env, options),
+        };`;
+      const [before, after] = readFileSync(path, 'utf8').split('export default gateway;');
+      return { contents: before + separate + must(after, 'it exports a gateway'), loader: 'ts' };
+    }),
+};
+
 async function buildRelease(directory: string): Promise<Built> {
   const builder = pathToFileURL(join(directory, 'src/build/build_testing.mjs')).href;
   const { workerLoader } = await import(builder);
@@ -77,7 +99,7 @@ async function buildRelease(directory: string): Promise<Built> {
     globalName: 'client',
     target: 'es2022',
   });
-  return { worker: await workerLoader(), client: outputFiles[0]?.text ?? '' };
+  return { worker: await workerLoader([gatewayPerIsolate]), client: outputFiles[0]?.text ?? '' };
 }
 
 function loaded(name: string, directory: string, built: Built): Release {
