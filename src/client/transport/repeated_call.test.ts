@@ -257,8 +257,8 @@ describe('a large put', () => {
     [10_000, 2_000],
     [0, 2_000],
   ])('is uploaded once at a timeout of %i, if probes take %i ms', async (timeoutMs, probeMs) => {
-    const servers = three(uploading(slow(8_000), probeMs));
-    expect(await timed(servers.open({ timeoutMs }).put('k', value))).toEqual(['no error', 8]);
+    const servers = three(uploading(slow(6_900), probeMs));
+    expect(await timed(servers.open({ timeoutMs }).put('k', value))).toEqual(['no error', 6]);
     expect(servers.asked.filter((it) => it.endsWith('put'))).toHaveLength(1);
   });
 
@@ -267,11 +267,16 @@ describe('a large put', () => {
     expect(await timed(etcd.put('k', value))).toEqual(['no error', 3]);
   });
 
-  it.each([1_000, 10_000])('leaves an endpoint that loses it within %i ms', (timeoutMs) =>
-    expectServed(
-      new Servers({ a: uploading(stopped), b: well }).open({ timeoutMs }).put('k', value),
-    ),
-  );
+  it.each([
+    [1_000, 200],
+    [10_000, 2_500],
+    [0, 2_500],
+  ])('leaves an endpoint that loses it, at a timeout of %i', async (timeoutMs, uploadMs) => {
+    const other = uploading(slow(uploadMs));
+    const servers = new Servers({ a: uploading(stopped), b: other, c: other });
+    await expectServed(servers.open({ timeoutMs }).put('k', value + value));
+    expect(servers.asked.filter((it) => it.endsWith('put'))).toHaveLength(2);
+  });
 });
 
 describe('a read leaves an endpoint', () => {
