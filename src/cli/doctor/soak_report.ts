@@ -54,13 +54,15 @@ export class Usage {
   }
 
   async read(): Promise<void> {
-    const { kinds } = readCost(await this.#etcd.maintenance.metrics().catch(() => ''));
+    const { kinds, members } = readCost(await this.#etcd.maintenance.metrics().catch(() => ''));
     for (const { kind, used } of kinds) {
       if (used === null || !['worker', 'requests', 'rows_written', 'rows_read'].includes(kind))
         continue;
-      const step = Math.max(0, Math.round(used - (this.#last.get(kind) ?? used)));
+      // Each self-hosted member has a meter of its own, and any of them may respond.
+      const meter = [kind, ...members.map(({ name }) => name).sort()].join();
+      const step = Math.max(0, Math.round(used - (this.#last.get(meter) ?? used)));
       this.total = { ...this.total, [kind]: (this.total?.[kind] ?? 0) + step };
-      this.#last.set(kind, used);
+      this.#last.set(meter, used);
     }
   }
 
