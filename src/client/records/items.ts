@@ -1,94 +1,55 @@
 /** Recognizes the items of a list after a validator or an update has changed it. */
-import { childOf, isFields, isSame, printed } from './tree.ts';
-
-/** The earlier position of an item. */
-export interface Origin {
-  readonly at: number;
-  /** Other earlier items resemble it as much. */
-  readonly isGuess?: boolean;
-}
+import { childOf, childrenOf, groupsOf, printed } from './tree.ts';
 
 /** For each item that a read shows, its position in the stored list. Null if that is unknown. */
-export function storedPositions(stored: unknown[], seen: unknown[]): number[] | null {
-  const alike = matcherOf(stored, new Set(stored.keys()));
-  const found = seen.map(alike).flatMap((origin) => (origin && !origin.isGuess ? origin.at : []));
-  if (new Set(found).size === seen.length) return found;
+export function storedPositions(stored: unknown, seen: unknown[]): number[] | null {
+  if (!Array.isArray(stored)) return null;
+  // The validator may sort the items, and strip or transform any of their fields.
+  const fields = childrenOf(seen[0]).map(
+    ([name]) =>
+      (item: unknown) =>
+        printed(childOf(item, name)),
+  );
+  const telling = fields.filter((signOf) => new Set(stored.map(signOf)).size === stored.length);
+  for (const signOf of [...telling, printed]) {
+    const found = positionsIn(stored, seen, [signOf]).filter((at) => at !== undefined);
+    if (found.length === seen.length) return found;
+  }
   return stored.length === seen.length ? [...seen.keys()] : null;
 }
 
 /**
- * For each item that a function has returned, the one that it was given: the same object, or an
- * equal value, or else the most similar of those that are left. A new item has none.
+ * For each item, the earlier one for which one of the functions gives the same sign. Each earlier
+ * item serves once, and the first function counts most.
  */
-export function originsOf(
-  seen: unknown[],
-  next: unknown[],
-  originals: ReadonlyMap<unknown, unknown>,
-): (Origin | undefined)[] {
-  const origins: (Origin | undefined)[] = [];
-  const left = new Set(seen.keys());
-  for (const markOf of [(item: unknown) => originals.get(item), printed]) {
-    const positions = positionsBy(left, (at) => [markOf(seen[at])]);
-    positions.delete(undefined);
-    for (const [to, item] of next.entries()) {
-      const at = origins[to] ? undefined : positions.get(markOf(item))?.shift();
-      if (at !== undefined && left.delete(at)) origins[to] = { at };
-    }
-  }
-  for (const [to, match] of next.map(matcherOf(seen, left)).entries()) {
-    if (!origins[to] && match && !match.isGuess && left.delete(match.at)) origins[to] = match;
-  }
-  const alike = matcherOf(seen, left);
-  const placeOf = (at: number) => origins.findIndex((origin) => origin?.at === at);
-  const [first, last] = [placeOf(0), placeOf(seen.length - 1)];
-  return next.map((item, to) => {
-    let origin = origins[to] ?? alike(item);
-    if (origin && !origin.isGuess) return origin;
-    if (seen.length === next.length && left.has(to)) origin = { at: to };
-    // A list of the latest events gains an item at one end, and loses a similar one at the other.
-    else if (to < first || (last >= 0 && to > last)) return undefined;
-    return origin && isSame(idOf(seen[origin.at]), idOf(item)) ? origin : undefined;
-  });
-}
-
-/** An item with another `id` is another item, however much else they share. */
-const idOf = (item: unknown) => childOf(item, 'id');
-
-/** The fields that tell an item from others. Numbers change more often than text, and collide. */
-function namesOf(item: unknown): unknown[] {
-  if (idOf(item) !== undefined) return [printed(idOf(item))];
-  const texts = fieldsOf(item).filter(([, value]) => typeof value === 'string');
-  return (texts.length > 0 ? texts : fieldsOf(item)).map(printed);
-}
-
-const fieldsOf = (item: unknown) => (isFields(item) ? Object.entries(item) : []);
-
-/** Finds the candidate that alone has most of an item's names. Another shared field is a guess. */
-function matcherOf(items: unknown[], candidates: ReadonlySet<number>) {
-  const named = positionsBy(items.keys(), (at) => namesOf(items[at]));
-  const sharing = positionsBy(candidates, (at) => fieldsOf(items[at]).map(printed));
-  return (item: unknown): Origin | undefined => {
-    const votes = new Map<number, number>();
-    for (const field of fieldsOf(item)) {
-      const [at] = sharing.get(printed(field)) ?? [];
-      if (at !== undefined) votes.set(at, 0);
-    }
-    for (const name of namesOf(item)) {
-      const [at = -1, other] = named.get(name) ?? [];
-      if (candidates.has(at) && other === undefined) votes.set(at, (votes.get(at) ?? 0) + 1);
-    }
-    const [best, second] = [...votes].sort((a, b) => b[1] - a[1]);
-    return best && { at: best[0], isGuess: best[1] === (second?.[1] ?? 0) };
-  };
-}
-
-function positionsBy(all: Iterable<number>, marksAt: (at: number) => unknown[]) {
-  const positions = new Map<unknown, number[]>();
-  for (const at of all) {
-    for (const mark of marksAt(at)) {
-      if (!positions.has(mark)) positions.set(mark, []);
-      positions.get(mark)?.push(at);
+export function positionsIn(
+  earlier: unknown[],
+  items: unknown[],
+  signs: readonly ((item: unknown) => unknown)[],
+): (number | undefined)[] {
+  const positions = items.map((): number | undefined => undefined);
+  const left = new Set(earlier.keys());
+  for (const signOf of signs) {
+    const bySign = groupsOf(left, (at) => signOf(earlier[at]));
+    bySign.delete(undefined);
+    for (const [to, item] of bySign.size > 0 ? items.entries() : []) {
+      positions[to] ??= bySign.get(signOf(item))?.shift();
+      left.delete(positions[to] ?? -1);
     }
   }
   return positions;
+}
+
+/** Names the items of a list. A name that several of them have is none. */
+export function namerOf(items: unknown[]): (item: unknown) => unknown {
+  const named = groupsOf(items, nameOf);
+  return (item) => (named.get(nameOf(item))?.length === 1 ? nameOf(item) : undefined);
+}
+
+/** An item's `id`, or else all of its text and its other ids. The remaining fields often change. */
+function nameOf(item: unknown): string | undefined {
+  const names = childrenOf(item).filter(
+    ([name, value]) => typeof value === 'string' || /(_id|Id|ID)$/.test(`${name}`),
+  );
+  return printed(childOf(item, 'id') ?? (names.length > 0 ? names.sort() : undefined));
 }

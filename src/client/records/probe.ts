@@ -1,7 +1,16 @@
 /** Standard Schema does not tell which fields a validator knows. These functions try it out. */
 import { PROBES_MAX } from '../../shared/config/records.ts';
 import type { Definition } from './collection.ts';
-import { childOf, isBranch, isFields, isSame, type Path, treeOf } from './tree.ts';
+import {
+  childOf,
+  childrenOf,
+  groupsOf,
+  isBranch,
+  isFields,
+  isSame,
+  type Path,
+  treeOf,
+} from './tree.ts';
 import { invalid, jsonOf, validated } from './version.ts';
 
 /** What a read of this input would return, as a tree. Undefined if it is invalid. */
@@ -45,12 +54,9 @@ export async function harmless<Change extends { readonly path: Path }>(
       await search(groups.slice(groups.length >> 1));
     }
   };
-  const groups = new Map<string, Change[]>();
-  for (const change of changes) {
-    const name = JSON.stringify(change.path.filter((step) => typeof step === 'string'));
-    if (!groups.has(name)) groups.set(name, []);
-    groups.get(name)?.push(change);
-  }
+  const groups = groupsOf(changes, ({ path }) =>
+    JSON.stringify(path.filter((step) => typeof step === 'string')),
+  );
   if (wanted !== undefined) await search([...groups.values()]);
   return accepted;
 }
@@ -107,9 +113,4 @@ export async function stripped(
     replaced(fields, NONSENSE),
   ];
   return replaced(await harmless(of, id, missing, inputsWith));
-}
-
-function childrenOf(tree: unknown): [string | number, unknown][] {
-  if (Array.isArray(tree)) return [...tree.entries()];
-  return isFields(tree) ? Object.entries(tree) : [];
 }

@@ -127,11 +127,74 @@ describe('an update', () => {
     expect(await storedAfter(Renamed, { old: 1, later: 1 }, counted)).toEqual({ n: 2, later: 1 });
   });
 
-  it('gives a new item nothing of the one that it pushes out', async () => {
-    const Log = z.array(z.object({ kind: z.string(), n }));
-    const stored = [1, 2].map((n) => ({ kind: 'login', n, later: n }));
-    const edit = (old: object[]) => [...old.slice(1), { kind: 'login', n: 3 }];
-    expect(await storedAfter(Log, stored, edit)).toEqual(edit(stored));
+  it('tells a changed item from a new one in its place', async () => {
+    const Team = z.array(z.object({ user: z.string(), role: z.string(), n }));
+    const stored = ['ann', 'bob'].map((user, later) => ({ user, role: `${later}`, n: 1, later }));
+    const eve = { user: 'eve', role: '1', n: 1 };
+    const edits: ((old: object[]) => object[])[] = [
+      (old) => old.with(1, eve),
+      (old) => old.with(1, { ...old[1], ...eve }),
+      (old) => [...old.slice(1), eve],
+      (old) => [...old, { ...old[0], user: 'copy' }],
+      () => [eve],
+    ];
+    for (const edit of edits)
+      expect(await storedAfter(Team, stored, edit), `${edit}`).toEqual(edit(stored));
+  });
+
+  it('does not take a shared role for the name of an item', async () => {
+    for (const [name, role] of [
+      ['userId', 'owner'],
+      ['seat', 'member'],
+    ] as const) {
+      const Team = z.array(z.object({ [name]: n, role: z.string() }));
+      const stored = [role, 'member'].map((role, i) => ({ [name]: i, role, later: i }));
+      const edit = (old: object[]) => old.with(1, { [name]: 9, role: 'member' });
+      expect(await storedAfter(Team, stored, edit)).toEqual(edit(stored));
+    }
+  });
+
+  it('follows an object to another field, and a deep copy with another name', async () => {
+    const Items = z.array(z.object({ name: z.string(), cents }));
+    const Cart = z.object({
+      now: Items,
+      saved: Items.optional(),
+      paid: z.object({ cents: n }).optional(),
+    });
+    const item = { name: 'mug', cents: 5, later: 1 };
+    const moved = (edit: (now: object[]) => object) =>
+      storedAfter(Cart, { now: [item] }, (old) => edit(old.now));
+    expect(await moved((now) => ({ now: [], saved: [{ ...now[0] }] }))).toEqual({
+      now: [],
+      saved: [item],
+    });
+    expect(await moved((now) => ({ now, paid: now[0] }))).toMatchObject({
+      now: [item],
+      paid: { cents: 500 },
+    });
+    expect(await moved((now) => ({ now: [{ ...structuredClone(now[0]), name: 'cup' }] }))).toEqual({
+      now: [{ name: 'cup', cents: 5 }],
+    });
+  });
+
+  it('changes sorted and derived items beside a field whose output is no input', async () => {
+    const Line = z.object({ n, cents }).transform((it) => ({ ...it, total: it.n * it.cents }));
+    const Cart = z.object({
+      csv,
+      lines: z.array(Line),
+      tags: z.array(z.string()).transform((all) => all.sort()),
+    });
+    const stored = { csv: 'a', lines: [{ n: 1, cents: 5 }], tags: ['z', 'm', 'b'] };
+    const result = await storedAfter(Cart, stored, (old) => ({
+      ...old,
+      lines: old.lines.map(counted),
+      tags: [...old.tags.slice(1), 'a'],
+    }));
+    expect(Cart.parse(result)).toEqual({
+      csv: ['a'],
+      lines: [{ n: 2, cents: 500, total: 1_000 }],
+      tags: ['a', 'm', 'z'],
+    });
   });
 
   it('takes the result as it is if the output refers to itself', async () => {
@@ -147,11 +210,6 @@ describe('an update', () => {
     const Renamed = z.object({ a: n, b: n }).transform(({ a, b }) => ({ n: a, m: b }));
     await expect(storedAfter(Renamed, { a: 1, b: 2 }, counted)).rejects.toThrow(
       'n: the update has changed',
-    );
-    const twins = [1, 2].map((later) => ({ n: 1, m: 1, later }));
-    const edit = (old: { n: number }[]) => old.slice(1).map(counted);
-    await expect(storedAfter(z.array(z.object({ n, m: n })), twins, edit)).rejects.toThrow(
-      'which item',
     );
   });
 
@@ -173,9 +231,7 @@ describe('an update', () => {
           (items) => items.map((each, i) => (i === at ? counted(each) : each)),
           (items) => items.map(counted),
           (items) => structuredClone(items),
-          // Without an id, an item that replaces another one looks like a change of it.
-          (items) =>
-            name === 'id' || items.length === stored.length ? items.toSpliced(at, 0, added) : items,
+          (items) => items.toSpliced(at, 0, added),
         ];
         const chosen = edits.filter(() => int(2) === 0);
         const edit = (items: { n: number }[]) => chosen.reduce((all, each) => each(all), items);
