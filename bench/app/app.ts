@@ -17,11 +17,14 @@ import { LOADS, type LoadName, SESSION_SECONDS, type Visit } from './loads.ts';
 
 /** Enough for ten flushes and sweeps. */
 const CALLS = 240;
+/** Each call of three members takes three times as long, and its later work weighs less. */
+const CALLS_OF_THREE = 80;
 /** A read replays the writes since the last flush, so each of these follows a write. */
 const READS = 48;
 /** A little over a minute, so that each call of a rate limit finds its key overdue. */
 const PAUSE_MS = 61_000;
-const DAY_MS = 86_400_000;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
 const NAMES = Object.keys(LOADS) as LoadName[];
 
 /** The bill for each call: until its keys are swept, and with the compaction and the backup. */
@@ -59,7 +62,7 @@ export async function measureApp(against: string | null, signal: AbortSignal): P
   try {
     const apps: App[] = [];
     for (const { path, members } of subjects)
-      apps.push(new App(await deployEvicting(path, members, {}, stops), signal));
+      apps.push(new App(await deployEvicting(path, members, {}, stops), members, signal));
     const columns = await Promise.all(apps.map((app) => app.measure()));
     const tables = Object.entries(TABLES).map(([title, cell]) => {
       const kv = (text: string) => (title === DOLLARS ? [text] : []);
@@ -82,12 +85,14 @@ export async function measureApp(against: string | null, signal: AbortSignal): P
 
 class App {
   readonly #url: string;
+  readonly #calls: number;
   readonly #signal: AbortSignal;
   /** The Worker's time, which begins two days ahead. */
   #nowMs = Date.now() + 2 * DAY_MS;
 
-  constructor(url: string, signal: AbortSignal) {
+  constructor(url: string, members: number, signal: AbortSignal) {
     this.#url = url;
+    this.#calls = members > 1 ? CALLS_OF_THREE : CALLS;
     this.#signal = signal;
   }
 
@@ -102,10 +107,13 @@ class App {
 
   async #writes(load: LoadName): Promise<Cost> {
     const before = await billOf(this.#url);
-    for (let i = 0; i < CALLS; i++) await this.#visit({ load, i });
-    const swept = await this.#finish();
-    const forCall = (after: Bill) => billBy((kind) => (after[kind] - before[kind]) / CALLS);
-    return { swept: forCall(swept), all: forCall(await billOf(this.#url)) };
+    for (let i = 0; i < this.#calls; i++) await this.#visit({ load, i });
+    const { swept, compacted, saved } = await this.#finish();
+    // One backup serves the calls of a whole day.
+    const days = (this.#calls * PAUSE_MS) / DAY_MS;
+    const all = billBy((kind) => compacted[kind] + days * (saved[kind] - compacted[kind]));
+    const forCall = (after: Bill) => billBy((kind) => (after[kind] - before[kind]) / this.#calls);
+    return { swept: forCall(swept), all: forCall(all) };
   }
 
   async #reads(load: LoadName): Promise<Cost> {
@@ -122,17 +130,19 @@ class App {
   }
 
   /**
-   * Does all that the calls have left for later. It ends at a midnight, so that each series meets
+   * Does all that the calls have left for later. It ends at a full hour, so that each series meets
    * the sweeps in the same phase.
-   * @returns the bill before the compaction
+   * @returns the bills after the last sweep, the compaction and the backup
    */
-  async #finish(): Promise<Bill> {
+  async #finish(): Promise<Record<'swept' | 'compacted' | 'saved', Bill>> {
     await this.#skip(1_000 * SESSION_SECONDS + limits.sweepMs + PAUSE_MS);
     const swept = await billOf(this.#url);
     await this.#visit({ i: 0 });
-    const alarms = await this.#skip(3 * DAY_MS - (this.#nowMs % DAY_MS));
-    assert(alarms === 0, 'an idle store has no alarm');
-    return swept;
+    const compacted = await billOf(this.#url);
+    const endMs = this.#nowMs + 2 * DAY_MS;
+    while ((await this.#skip(HOUR_MS - (this.#nowMs % HOUR_MS))) > 0)
+      assert(this.#nowMs < endMs, 'an idle store has no alarm');
+    return { swept, compacted, saved: await billOf(this.#url) };
   }
 
   async #visit(visit: Visit, pauseMs = PAUSE_MS): Promise<void> {
