@@ -2,9 +2,9 @@ import { limits } from '../../shared/config.ts';
 
 /** The sizes of a new cluster. The prices are rounded from docs/reference/PERFORMANCE.md. */
 export const MEMBER_CHOICES: Readonly<Record<number, string>> = {
-  1: 'about $2 per million cold writes, and fits the Free plan; --members 3 survives an outage, for $20',
-  3: 'about $20 per million cold writes; --members 1 costs $2, and fits the Free plan',
-  5: 'over $20 per million cold writes; --members 1 costs $2, and fits the Free plan',
+  1: 'about $3 per million cold writes ($7 if the keys expire), and fits the Free plan; --members 3 survives an outage, for $23 ($36)',
+  3: 'about $23 per million cold writes ($36 if the keys expire); --members 1 costs $3 ($7), and fits the Free plan',
+  5: 'over $23 per million cold writes ($36 if the keys expire); --members 1 costs $3 ($7), and fits the Free plan',
 };
 
 export const DEFAULT_MEMBERS = 3;
