@@ -1,5 +1,6 @@
 import { assert } from '../../src/shared/lib/assert.ts';
 import { AGE_MUTANTS } from './age.ts';
+import { COLLECTION_MUTANTS } from './collections.ts';
 import { DEADLINE_MUTANTS } from './deadlines.ts';
 import type { Edit, Mutant } from './mutant.ts';
 import { RAFT_MUTANTS } from './raft.ts';
@@ -27,6 +28,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SIZE_MUTANTS,
   ...SLEEP_MUTANTS,
   ...RECORD_MUTANTS,
+  ...COLLECTION_MUTANTS,
   ...SILENT_LEADER_MUTANTS,
   REPLACED_LOG_MUTANT,
 ];

@@ -64,6 +64,11 @@ export const NAMED_TESTS: readonly NamedTest[] = [
     file: 'test/integration/resets.test.ts',
     title: 'the compaction of a further change',
   },
+  {
+    mutant: 'listed-range-unguarded',
+    file: 'test/integration/records_model.test.ts',
+    title: 'each result of seed 1 fits one order of the writes',
+  },
   ...SILENT_LEADER_MUTANTS.map(({ name, title }) => ({
     mutant: name,
     file: 'src/server/raft/silent_leader.test.ts',
