@@ -229,6 +229,9 @@ describe('kv copy', () => {
       app.stage = stage;
       expect((await app.command('--overwrite -y')).code).toBe(1);
     }
+    for (const flags of ['', '--back']) {
+      expect((await app.command(flags)).errors).toContain('name it in EDGETCD_KV_FROM');
+    }
     app.stage = FROM;
     expect((await app.command('--back --delete -y')).code).toBe(1);
     app.old.travel = async () => void Object.assign(app, { stage: {} });
@@ -296,7 +299,8 @@ describe('kv copy', () => {
     await app.old.put('a', '1');
     expect((await app.command()).errors).toContain('name one of OTHER, OLD_KV');
     expect((await app.command('OLD_KV')).errors).toContain('--cluster acme');
-    expect((await app.command('OLD_KV --cluster acme')).code).toBe(0);
+    const { code, errors } = await app.command('OLD_KV --cluster acme');
+    expect([code, errors]).toEqual([0, expect.stringContaining('also names OTHER')]);
     app.stage = {};
     expect(await app.binding({ prefix: 'kv/', cluster: 'acme' }).get('a')).toBe('1');
     expect(await app.binding().get('a')).toBeNull();

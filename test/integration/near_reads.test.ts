@@ -90,6 +90,8 @@ describe('a bounded read', () => {
         expect((await kv().get(['other', 'link'], cached)).get('link')).toBe(value);
       }
     }
+    const down = new Etcd({ binding: { fetch: async () => new Response('', { status: 410 }) } });
+    await expect(new EtcdKV(down.namespace('kv/')).put('other', 'failed')).rejects.toThrow();
     expect(await kv().get('other', cached)).toBeNull();
   });
 

@@ -151,7 +151,7 @@ class Project {
       isDone = true;
     });
     const [{ code, text }] = await Promise.all([copied, visitor(), visitor(), visitor()]);
-    console.info(`${line}: ${writes} writes in ${Date.now() - startMs} ms\n${text.slice(-300)}`);
+    console.info(`${line}: ${writes} writes in ${Date.now() - startMs} ms\n${text.slice(0, 200)}`);
     expect(code, text).toBe(0);
   }
 

@@ -54,6 +54,10 @@ const WAYS_OUT: Readonly<Record<Problem, string>> = {
     'Workers KV does not allow the name, the metadata or so late an expiration. Change or delete the key in edgetcd',
 };
 
+/** A user who has set the wrong variable must not take the app's only data for leftovers. */
+const NOT_COPIED =
+  'If you have not copied this namespace to edgetcd yet, delete nothing: name it in EDGETCD_KV_FROM instead, and deploy';
+
 async function copyNamespace(task: Task): Promise<void> {
   if (task.args.length > 1) throw badArguments('kv copy accepts one KV binding');
   const settle = task.line.value('settle', (text) => text);
@@ -91,6 +95,7 @@ async function copyNamespace(task: Task): Promise<void> {
   print(task, problems);
   const ways = [...new Set(problems.values())].map((each) => `  ${each}: ${WAYS_OUT[each]}`);
   const head = `the stores do not agree on ${counted(problems.size, 'key')}, so do not switch yet`;
+  if (stores.isBack && [...problems.values()].includes('extra')) ways.unshift(NOT_COPIED);
   throw new Failure([head, ...ways].join('\n'));
 }
 
@@ -101,7 +106,8 @@ async function storesOf(task: Task): Promise<Stores> {
   operator.checkWritable();
   const url = must(operator.deploymentUrls[0], 'an endpoint');
   const route = { url, token, fetch: operator.fetch, pause };
-  const move = chosenMove(task, await movesAt(route), cluster);
+  const moves = await movesAt(route);
+  const move = chosenMove(task, moves, cluster);
   // Outside of the owner's route, the keys of the cluster need the login of a user.
   const target = task.target.access.token === token ? operator : task.target;
   const etcd = await target.clientOf(target.endpoints, { timeoutMs: kvMoveLimits.requestMs });
@@ -110,6 +116,10 @@ async function storesOf(task: Task): Promise<Stores> {
   await stores.kv.step('read', []);
   const ends = [`the namespace ${move.binding}`, `the prefix ${move.prefix}`];
   task.err.line(`from ${(stores.isBack ? ends.reverse() : ends).join(' to ')}`);
+  for (const { variable, binding } of moves) {
+    if (variable !== move.variable || binding === move.binding) continue;
+    task.err.line(`note: ${variable} also names ${binding}, which needs a copy of its own`);
+  }
   return stores;
 }
 
@@ -124,7 +134,7 @@ function chosenMove(task: Task, moves: readonly Move[], cluster: string | null):
     const [store, flag] = isBack ? ['Workers KV', 'without'] : ['edgetcd', 'with'];
     throw new Failure(
       `with ${textOfMove(named[0])} your app reads from ${store}, and this copy could undo its ` +
-        `writes. The command ${flag} --back copies from there`,
+        `writes. The command ${flag} --back copies from there${isBack ? '' : `\n${NOT_COPIED}`}`,
     );
   }
   if (move === undefined) {

@@ -17,7 +17,7 @@ import type {
   ReadOptions,
   Txn,
 } from '../index.ts';
-import { noted, unwrittenMs } from './recent_writes.ts';
+import { noteWrite, unwrittenMs } from './recent_writes.ts';
 
 /** What a write sets. The server counts `ttlMs` by its own clock. */
 export interface NewAttributes extends Attributes {
@@ -114,8 +114,8 @@ export class Entries {
   ): Promise<boolean> {
     const etcd = this.#etcd;
     const txn = () => (ifAbsent ? etcd.if(name, 'Create', '==', 0) : etcd.txn());
-    const finish = async (written: Promise<readonly OperationResult[]>) => {
-      const results = await noted(etcd, name, written);
+    const finish = async (results: readonly OperationResult[]) => {
+      noteWrite(etcd, name);
       await this.#endLease(results);
       return results.length > 0;
     };
@@ -127,10 +127,10 @@ export class Entries {
       return this.#commitUntil(atMs, txn(), [stored, etcd.put(name).value(value)]);
     };
     if (expiresMs !== undefined && expiresMs > deadlineLimits.deadlineMsMax) {
-      return finish(withLease(expiresMs));
+      return finish(await withLease(expiresMs));
     }
     const written = commit(txn().then(...this.operations(name, { ...attributes, value })));
-    const results = written.catch((error: EtcdError) => {
+    const results = await written.catch((error: EtcdError) => {
       const isUnsupported = error.code === Code.unimplemented && error.outcome === 'none';
       if (!isUnsupported || expiresMs === undefined) throw error;
       return withLease(expiresMs);
@@ -140,7 +140,8 @@ export class Entries {
 
   /** @returns whether the key existed @throws EtcdError */
   async delete(name: string): Promise<boolean> {
-    const results = await noted(this.#etcd, name, this.#commit(...this.operations(name, null)));
+    const results = await this.#commit(...this.operations(name, null));
+    noteWrite(this.#etcd, name);
     await this.#endLease(results);
     return results[1]?.type === 'delete' && results[1].deleted > 0;
   }

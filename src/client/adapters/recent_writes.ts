@@ -24,11 +24,9 @@ function slotOf(etcd: Namespace, name: string): number {
   return (hash >>> 0) % KV_WRITE_SLOTS;
 }
 
-/** Notes the end of a write. One that fails may have had its effect too. */
-export function noted<T>(etcd: Namespace, name: string, write: Promise<T>): Promise<T> {
-  return write.finally(() => {
-    times()[slotOf(etcd, name)] = Date.now();
-  });
+/** Only a write that succeeds counts, so that the copies still serve reads in an outage. */
+export function noteWrite(etcd: Namespace, name: string): void {
+  times()[slotOf(etcd, name)] = Date.now();
 }
 
 /** The time since the last write of any of these keys. */
