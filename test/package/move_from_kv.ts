@@ -177,6 +177,9 @@ class Project {
 
 export async function checkMoveFromKv(directory: string): Promise<void> {
   await using project = new Project(directory);
+  // A Worker without the entrypoint must not have to compile it.
+  const worker = readFileSync(join(directory, 'node_modules/edgetcd/dist/index.js'), 'utf8');
+  expect(worker.includes('EtcdKVService')).toBe(false);
   await project.addEdgetcd();
   await project.deploy('old', null);
   for (let at = 0; at < KEYS; at += 100) await project.ask(['fill', at, Math.min(KEYS, at + 100)]);
