@@ -213,7 +213,7 @@ describe('the steps of a change', () => {
         db.update(posts, '5', (old) => old && { ...old, text: `${Date.now()}` }),
       );
       expect(await records(disturbed).updateMany(posts, BY_SCORE, raised)).toMatchObject({
-        count: 3,
+        count: 2,
       });
     }),
   );

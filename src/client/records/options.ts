@@ -22,7 +22,7 @@ export type Selection<Indexes = unknown, Name extends keyof Indexes | undefined 
 export interface Order {
   /** Begins with the highest value. */
   readonly reverse?: boolean | undefined;
-  /** The most records: up to 128. For a page or a step, the default is 100. */
+  /** The most records: up to 128. By default a page has 100, and a step 32. */
   readonly limit?: number | undefined;
 }
 

@@ -24,6 +24,8 @@ export const REINDEX_ROUNDS = 3;
  * a request of the Free plan has 10 ms of CPU time.
  */
 export const STEP_BYTES = 128 * 1024;
+/** The default: with a validator, such a step computes about as long as a page of a list. */
+export const STEP_RECORDS = 32;
 /**
  * The tries by which a write finds the fields that its validator ignores. Each validates the whole
  * record. A field that the validator renames takes about two, and all others share one.
