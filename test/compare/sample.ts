@@ -71,7 +71,7 @@ const CHOSEN: readonly Scenario[] = [
   // Each visitor of a burst gets a seat, or learns that none is left.
   program('sale', EMBEDDED, { calls: 300, perSecond: 600, gatewayMs: 80, writeMs: 30 }),
   // Hand-written loops share a key, and learn of each loss at once.
-  program('retry-loop', LOOPS, { members: 3 }),
+  program('retry-loop', LOOPS, { members: 3, gatewayMs: 6, peerMs: 4 }),
   program('retry-loop', LOOPS, { calls: 3 }),
   program('retry-loop-with-else', LOOPS, { calls: 12 }),
 ];

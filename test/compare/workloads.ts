@@ -79,13 +79,11 @@ const LOSSES_MAX = 20;
 /** The usual loop of an etcd client. After a loss it reads again, by a call or by `else`. */
 const retryLoop = (hasElse: boolean): Workload => ({
   check: countsWrites,
-  async run({ etcd, key, value, results, sleep }) {
+  async run({ etcd, key, value, results }) {
     let known: number | undefined;
     for (let losses = 0; ; losses++) {
       assert(losses < LOSSES_MAX, 'each caller gets its share of the swaps');
       const revision: number = known ?? (await etcd.get(key).kv())?.modRevision ?? 0;
-      // The emulated network has no jitter, so the same caller would always be first.
-      await sleep(Math.floor(WORK_MS * Math.random()));
       const swap = etcd.if(key, 'Mod', '==', revision).then(etcd.put(key).value(value));
       const reply = await (hasElse ? swap.else(etcd.get(key)) : swap).commit();
       if (reply.succeeded) return results.once(`a swap of ${key} at ${revision}`);
