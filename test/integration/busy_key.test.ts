@@ -88,6 +88,23 @@ it('a loser has its reply with the winner, and so an equal chance in the next ra
     expect(loser.atMs - winner.atMs).toBeLessThan(20);
   }));
 
+it.each([4, 20])('three loops share a key, with members %i ms apart', (peerMs) =>
+  run({ ...boundSite(3), peerMs }, async (slow) => {
+    const binding = await boundGateway(slow, Etcd, 6);
+    const loop = async () => {
+      const etcd = new Etcd({ binding });
+      let wins = 0;
+      for (let i = 0; i < 20; i++) {
+        const revision = (await etcd.get('other').kv())?.modRevision ?? 0;
+        const swap = etcd.if('other', 'Mod', '==', revision).then(etcd.put('other'));
+        if ((await swap.commit()).succeeded) wins++;
+      }
+      return wins;
+    };
+    expect(Math.min(...(await Promise.all([loop(), loop(), loop()])))).toBeGreaterThan(1);
+  }),
+);
+
 it('a key that becomes overdue while a loser waits lets no second swap win', () =>
   run(boundSite(1), async (slow) => {
     const etcd = slow.site.client({ binding: await boundGateway(slow, Etcd) });
