@@ -145,7 +145,10 @@ describe('the steps of a change', () => {
       const retag = (old: Post) => ({ ...raised(old), tags: ['m', 'z', 'za'] });
       await allSteps((cursor) => db.updateMany(posts, { ...query, cursor }, retag));
       expect(await db.count(posts, { ...BY_SCORE, equal: [1] })).toBe(11);
-      expect(await db.deleteMany(posts, { index: 'tag' })).toEqual({ count: 11, cursor: null });
+      expect(await db.deleteMany(posts, { index: 'tag', limit: 33 })).toEqual({
+        count: 11,
+        cursor: null,
+      });
       expect(await etcd.getAll()).toEqual({});
     }),
   );
