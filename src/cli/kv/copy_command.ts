@@ -101,7 +101,9 @@ async function copyNamespace(task: Task): Promise<void> {
 
 async function storesOf(task: Task): Promise<Stores> {
   const operator = await task.asOperator();
-  const { token, cluster = null } = operator.access;
+  // With --user, the access has that login instead of the token.
+  const given = task.text('token') ?? task.environment['EDGETCD_OPERATOR_TOKEN'];
+  const { token = given, cluster = null } = operator.access;
   if (!token) throw badArguments('--token is missing: it is the secret EDGETCD_OPERATOR_TOKEN');
   operator.checkWritable();
   const url = must(operator.deploymentUrls[0], 'an endpoint');

@@ -43,7 +43,7 @@ export const kvMoveLimits = {
   turnPauseMs: 20,
   /** Each store counts a TTL from when the write arrives, and a call may take this long. */
   expirationSlackSeconds: 10,
-  /** The keys of one request. Together they take about half of the Free plan's 10 ms of CPU time. */
+  /** The keys of one request. They take about half of the Free plan's 10 ms of CPU time. */
   stepKeys: 25,
   /** Each step may hold several copies of 1.5 MiB, in an isolate that also runs the app. */
   parallelSteps: 6,
