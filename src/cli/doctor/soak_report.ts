@@ -11,24 +11,28 @@ export class Tally {
   lastError = '';
   readonly #times: number[] = [];
   readonly #errors = { failed: 0, unknown: 0 };
-  #answeredMs: number | undefined;
+  #open = 0;
+  /** Since when calls have waited or failed without any success. */
+  #silentSinceMs: number | undefined;
   #silenceMs = 0;
 
   async count<T>(call: PromiseLike<T>): Promise<T | EtcdError> {
     const startMs = performance.now();
-    this.#answeredMs ??= startMs;
+    this.#silentSinceMs ??= startMs;
+    this.#open++;
     const result = await call.then(null, (error: unknown) => {
       if (error instanceof EtcdError) return error;
       throw error;
     });
     const endMs = performance.now();
-    this.#silenceMs = Math.max(this.#silenceMs, endMs - this.#answeredMs);
+    this.#open--;
+    this.#silenceMs = Math.max(this.#silenceMs, endMs - this.#silentSinceMs);
     if (result instanceof EtcdError) {
       this.#errors[result.outcome === 'none' ? 'failed' : 'unknown']++;
       this.lastError = reasonOf(result);
     } else {
       this.#times.push(endMs - startMs);
-      this.#answeredMs = endMs;
+      this.#silentSinceMs = this.#open > 0 ? endMs : undefined;
     }
     return result;
   }
