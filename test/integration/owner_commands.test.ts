@@ -163,9 +163,11 @@ it('a login with --here replaces a lent one, and stays confined through a switch
     'key\npaid\n',
     'test',
   ]);
-  // An earlier release would lend what it can read.
+  // An earlier release would lend a secret, and borrow if the folder had no target.
   for (const name of ['profiles.json', 'profiles.copy.json']) {
-    expect(readFileSync(join(world.home, 'edgetcd', name), 'utf8')).not.toContain('secret');
+    const text = readFileSync(join(world.home, 'edgetcd', name), 'utf8');
+    const prod = { endpoints: [`${shop.url}/edgetcd`], read_only: true, replaced: true };
+    expect(JSON.parse(text).projects[inShop.folder].profiles).toEqual({ prod });
   }
   await world.type(`logout prod ${flags}`);
   expect((await world.type('profiles', inShop)).output).toMatch(/^ {2}staging .*\n$/);

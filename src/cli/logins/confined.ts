@@ -1,5 +1,5 @@
 import type { ConfinedLogin, Logins, Profile, SavedHere } from './login.ts';
-import { loginsIn, nextOrder, type Saved, whereOf, withLogin, withoutLogin } from './profiles.ts';
+import { loginsIn, nextOrder, type Saved, whereOf, withLogin, withReplaced } from './profiles.ts';
 import type { Mark, Place } from './project.ts';
 import { contains, isOwn } from './ties.ts';
 
@@ -75,7 +75,7 @@ export function withConfined(before: Saved, place: Place, name: string, profile:
     wasLent: plain.length > 0 || old.some((it) => it.wasLent),
   };
   const others = before.here.filter((it) => !old.includes(it));
-  const scopes = plain.reduce(withoutLogin, before.scopes);
+  const scopes = plain.reduce(withReplaced, before.scopes);
   return { scopes, here: [...withNoCurrent(others, folder), login] };
 }
 
