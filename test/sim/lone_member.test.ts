@@ -134,3 +134,8 @@ it('a lone member that never sleeps compacts its log after a task has flushed', 
   const range = { first: 701_738, count: 1, step: 1, size: 1, profile: 'leases' } as const;
   expect((await runSeeds(range)).failure).toBeNull();
 });
+
+it('the last member sends nothing to its removed leader before its epoch is durable', async () => {
+  const range = { first: 830_886, count: 1, step: 1, size: 3, profile: 'membership' } as const;
+  expect((await runSeeds(range)).failure).toBeNull();
+});
