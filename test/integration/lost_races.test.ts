@@ -58,7 +58,7 @@ describe.each([0, BUMP_REVISION])('after a restore that raises the revision by %
       expect(await race(3, 'undone')).toMatchObject(wonAt(4));
       for (let i = 0; i < 20; i++) await race(3, `crowd ${i}`, 0, { ...waiter, timeout_ms: 0 });
       const refused = { ...lost(0), backoff: { is_overloaded: true } };
-      expect(await race(3, 'loser', 0, waiter)).toMatchObject(refused);
+      expect(await race(3, 'loser', 0, { ...waiter, paused_ms: 0 })).toMatchObject(refused);
     });
 
     await restore(site, backup, undefined, bump);

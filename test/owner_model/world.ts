@@ -66,7 +66,7 @@ export class Worker {
   url = '';
   readonly #clock: ClusterClock;
   readonly #variables: Record<string, string>;
-  /** A new one is a new gateway, which knows only the variables. */
+  /** One with a new namespace is a new gateway, which knows only the variables. */
   #env: object = {};
 
   constructor(name: string, clock: ClusterClock, variables: Variables) {
@@ -88,7 +88,8 @@ export class Worker {
   deploy(variables: Variables = {}): void {
     Object.assign(this.#variables, variables);
     for (const object of this.deployment.objects) object.end();
-    this.#env = withIds({ ...this.deployment.env, ...this.#variables });
+    const { env } = this.deployment;
+    this.#env = withIds({ ...env, ...this.#variables, MEMBER: Object.create(env.MEMBER) });
   }
 
   /** A request to a method of the gateway. The clock moves until the response begins. */
