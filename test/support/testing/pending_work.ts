@@ -11,6 +11,7 @@ import { type SlowOptions, SlowSite } from './slow_site.ts';
 const MINUTE_MS = 60_000;
 const ALARM_RETRY_MS = 2_000;
 const ROOT = { ...ANONYMOUS, admission: { role: 'root', issuedMs: null, expiresMs: null } };
+const LOGIN = '/v3/auth/authenticate';
 const KEY = btoa('key');
 
 type Member = { alarm(info?: object): Promise<void> };
@@ -83,9 +84,10 @@ export const WORK = {
       EDGETCD_CLUSTERS: 'off',
       ETCD_ROOT_PASSWORD: 'secret',
     },
-    write: (store) => store.call('/v3/auth/authenticate', { name: 'root', password: 'secret' }),
+    write: (store) => store.call(LOGIN, { name: 'root', password: 'secret' }),
     withinMs: 21 * MINUTE_MS,
-    isDone: async (store) => store.isEmpty('token'),
+    // Without a table, the token is still only in the log, unless a reset has lost the login.
+    isDone: async (store) => store.isEmpty('token') ?? !store.answered.has(LOGIN),
   },
   firstBackup: backup,
   furtherBackup: { ...backup, before: earlierWrites },
@@ -96,6 +98,8 @@ export const WORK = {
 /** A store that sleeps beside a key of 30 days, so that it has an alarm which is too late. */
 export class Store {
   readonly backups = fakeBucket();
+  /** The paths of the calls that have had a response. */
+  readonly answered = new Set<string>();
   /** Called when a member writes, and when it has handled an alarm. */
   onStep = () => {};
   slow!: SlowSite;
@@ -147,6 +151,7 @@ export class Store {
   /** Calls the member itself, because a gateway would repeat the call. */
   async call(path: string, request: object) {
     const { body } = await this.slow.site.stub('m1').call(path, JSON.stringify(request), ROOT);
+    this.answered.add(path);
     return JSON.parse(body);
   }
 
@@ -163,11 +168,11 @@ export class Store {
     return this.slow.sleep(MINUTE_MS);
   }
 
-  /** Whether this table of the state has no rows. */
-  isEmpty(table: string): boolean {
+  /** Whether this table of the state has no rows. Null if no flush has created it. */
+  isEmpty(table: string): boolean | null {
     const { database } = this.slow.site.object('m1');
     const name = database.tableNames().find((each) => each.match(`^state_${table}_\\d+$`));
-    return name === undefined || database.table(name).bytes === PAGE_BYTES;
+    return name === undefined ? null : database.table(name).bytes === PAGE_BYTES;
   }
 
   /** Ends all members. The platform repeats an alarm whose handler has set no other. */
