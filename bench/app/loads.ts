@@ -13,7 +13,7 @@ export type Step =
   | readonly [method: 'put', key: string, value: string, ttl?: number]
   | readonly [method: 'increment', key: string, ttl: number];
 
-/** What the app does in its request of this number, with each of the three stores. */
+/** The calls of the app in its request of this number, with each of the three stores. */
 export interface Load {
   edgetcd(etcd: Etcd, i: number): PromiseLike<unknown>;
   object(i: number): Step;

@@ -1,6 +1,6 @@
 import { Meter } from '../../src/cli/conditions/meter.ts';
 
-/** What keeps the objects of this Worker billed, and when the last of it ended. */
+/** The pending work that keeps the objects billed, and the time at which the last of it ended. */
 export const billed = { holds: new Set<() => void>(), releasedMs: 0 };
 
 const { hold } = Meter.prototype;

@@ -100,13 +100,7 @@ export class Maintenance {
 
   /** A snapshot of the whole state, in chunks. An incomplete stream throws. @throws EtcdError */
   async *snapshot(options?: CallOptions): AsyncGenerator<Uint8Array, void, void> {
-    for await (const { blob } of streamingCall(
-      this.#calls,
-      '/v3/maintenance/snapshot',
-      {},
-      options,
-    )) {
-      yield blob;
-    }
+    const responses = streamingCall(this.#calls, '/v3/maintenance/snapshot', {}, options);
+    for await (const { blob } of responses) yield blob;
   }
 }

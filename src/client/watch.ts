@@ -312,12 +312,8 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     const createRequest = { ...this.#create, startRevision: this.#next, fragment: true };
     const { signal } = this.#ended;
     let fragments: (readonly api.Event[])[] = [];
-    for await (const response of streamingCall(
-      this.#calls,
-      '/v3/watch',
-      { createRequest },
-      { signal },
-    )) {
+    const responses = streamingCall(this.#calls, '/v3/watch', { createRequest }, { signal });
+    for await (const response of responses) {
       fragments.push(response.events);
       if (response.fragment) continue;
       const events = fragments.length === 1 ? response.events : fragments.flat();

@@ -43,7 +43,7 @@ import { SlowSite } from '../support/testing/slow_site.ts';
 
 const release = await releaseOf();
 
-/** What each transaction has listed before its action. */
+/** The records that each transaction has listed before its action. */
 const log = collection<Rows>('log');
 
 const TEXTS = ['a', 'a/b', 'a b', 'a ', 'a !', 'ü', '\uffff', '😀'];

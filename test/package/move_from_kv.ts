@@ -31,7 +31,7 @@ const { vars, services } = parse(blockOf(page, 'toml')) as unknown as Settings;
 const { EDGETCD_KV_FROM = '', ...roles } = vars;
 const [FROM, TO] = [{ EDGETCD_KV_FROM }, { EDGETCD_KV_TO: EDGETCD_KV_FROM }];
 
-/** What a framework has built. It knows only Workers KV. */
+/** A Worker as a framework builds it. It knows only Workers KV. */
 const BUILT = `import { createHash } from 'node:crypto';
 import { DurableObject, env as imported } from 'cloudflare:workers';
 const hash = (data) => createHash('sha256').update(data).digest();

@@ -6,7 +6,7 @@ export interface Version {
   readonly version: number;
 }
 
-/** What the clients have seen, in the order of its arrival. */
+/** A reply or an event. The history has them in the order of their arrival. */
 export type Seen =
   | { readonly kind: 'write'; readonly value: string; readonly outcome: Outcome | 'acknowledged' }
   /** `after` is the length of the history when the read began. */

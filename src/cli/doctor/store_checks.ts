@@ -4,7 +4,7 @@ import { within } from '../../shared/lib/timers.ts';
 import { Failure, reasonOf } from '../failure.ts';
 import { msText, type Report } from './report.ts';
 
-/** What the thorough checks and the soak share. */
+/** The setup of the thorough checks and of the soak. */
 export interface Trial {
   readonly report: Report;
   /** A client that sends requests, and one that has a WebSocket. */

@@ -31,7 +31,7 @@ export class Stores {
   readonly #cluster: Etcd;
   readonly #etcd: Namespace;
   readonly #entries: Entries;
-  /** What the copy may write before it asks for the size of the database again. */
+  /** The copy may write this much before it asks for the size of the database again. */
   #roomBytes = 0;
 
   constructor(cluster: Etcd, kv: WorkersKv) {

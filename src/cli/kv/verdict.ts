@@ -9,7 +9,7 @@ export type Problem = 'differs' | 'extra' | 'changing' | 'too-large' | 'expiring
 /** `missing`: the copy may create the key. */
 export type Verdict = 'same' | 'missing' | Problem;
 
-/** What either store has at a key. */
+/** The content of a key in either store. */
 export interface Stored {
   readonly value: Uint8Array;
   readonly metadata: unknown;

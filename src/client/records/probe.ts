@@ -13,7 +13,7 @@ import {
 } from './tree.ts';
 import { invalid, jsonOf, validated } from './version.ts';
 
-/** What a read of this input would return, as a tree. Undefined if it is invalid. */
+/** The validator's output as a tree, or undefined if the input is invalid. */
 export async function outputOf(of: Definition, input: unknown): Promise<unknown> {
   try {
     return treeOf((await validated(of, jsonOf(input))).value);

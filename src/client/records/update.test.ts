@@ -12,7 +12,6 @@ const random = n.default(Math.random);
 const csv = z.string().transform((text) => text.split(','));
 const counted = <T extends { n: number }>(old: T) => ({ ...old, n: old.n + 1 });
 
-/** What the store has after an update. */
 async function storedAfter<T>(
   validator: z.ZodType<T>,
   stored: unknown,

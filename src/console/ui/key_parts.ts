@@ -1,4 +1,4 @@
-/** What the keys of the adapters and of `edgetcd/records` mean, going by their names. */
+/** Explains the keys of the adapters and of `edgetcd/records`, going by their names. */
 import { INDEX_KEY_BYTES_MAX } from '../../shared/config/records.ts';
 import { concatBytes, textOrNull, utf8 } from '../../shared/lib/bytes.ts';
 import { NOT_TEXT, ownerOf } from '../../shared/records/second_key.ts';

@@ -60,7 +60,7 @@ export class SlowSite {
   refuse: (object: string) => Error | null = () => null;
   /** How far `Date.now()` of an object lags, unlike its timers and SQLite's clock. */
   clockLagMs: (object: string) => number = () => 0;
-  /** What a middleware makes of the environment, for each request of a gateway. */
+  /** Wraps the environment for each request of a gateway, as a middleware does. */
   wrapEnv: (env: object) => object = (env) => env;
   readonly #conditions: Conditions;
   readonly #storage = new Map<string, StorageFaults>();

@@ -29,7 +29,7 @@ export class StaleKV {
     this.#prng = prng;
   }
 
-  /** What the store had so long ago, unless that has expired. */
+  /** The item that the store had so long ago, unless it has expired. */
   item(name: string, ageMs = 0): Item | null {
     const nowMs = this.#clock.nowMs();
     const item = this.#versions.get(name)?.findLast(({ atMs }) => atMs <= nowMs - ageMs)?.item;

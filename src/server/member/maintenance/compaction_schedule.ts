@@ -20,7 +20,7 @@ export interface CompactionSchedule {
   dueMs(revision: number): number | null;
   /** The store had this revision before the next sample was due, so missed samples get it. */
   reached?(revision: number): void;
-  /** What the next instance needs, with times as ages. */
+  /** The state for the next instance, with times as ages. */
   saved(nowMs: number): SavedSchedule;
 }
 

@@ -5,7 +5,7 @@
 export const BINDING_TARGET: unique symbol = Symbol.for('edgetcd.target');
 
 export interface BindingTarget {
-  /** What all copies and proxies of the Worker's env have in common: the members' namespace. */
+  /** The members' namespace, which all copies and proxies of the Worker's env share. */
   readonly env: object;
   /** Its JSON tells the clusters in that namespace apart. */
   readonly cluster: unknown;
