@@ -196,6 +196,26 @@ describe('an update', () => {
     });
   });
 
+  it('derives the total of an item again at each update', async () => {
+    const Cart = z.array(
+      z.object({ n, cents }).transform((it) => ({ ...it, total: it.n * it.cents })),
+    );
+    let stored = [{ n: 1, cents: 5 }];
+    for (const total of [1_000, 1_500, 2_000]) {
+      stored = await storedAfter(Cart, stored, (old) => old.map(counted));
+      expect(Cart.parse(stored)).toMatchObject([{ cents: 500, total }]);
+    }
+  });
+
+  it("takes an item's price as input although another item has shown that number", async () => {
+    const Items = z.array(z.object({ id: z.string().optional(), cents }));
+    const bike = { id: 'bike', cents: 500 };
+    expect(await storedAfter(Items, [{ id: 'mug', cents: 5 }], () => [bike])).toEqual([bike]);
+    const Tiers = z.array(z.object({ n, cents }));
+    const tiers = [1, 100].map((cents, n) => ({ n, cents }));
+    expect(await storedAfter(Tiers, tiers, () => tiers)).toEqual(tiers);
+  });
+
   it('takes the result as it is if the output refers to itself', async () => {
     const Node = z.object({ n }).transform((it) => Object.assign(it, { root: it }));
     expect(await storedAfter(Node, { n: 1 }, (old) => ({ n: old.n + 1 }))).toEqual({ n: 2 });
