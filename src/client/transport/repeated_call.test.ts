@@ -67,6 +67,31 @@ function lateProbes(ms: number, serve: Serve): Serve {
 /** A link on which a probe waits behind the responses. */
 const fullLink = (seconds: number, parts?: number) => lateProbes(2_000, link(seconds, parts));
 
+/** The servers that it wraps share the connections of a Worker's request. */
+function sixConnections() {
+  let free = 6;
+  const queue = new Set<() => void>();
+  const next = (): void => {
+    const [first = () => free++] = queue;
+    queue.delete(first);
+    first();
+  };
+  return (serve: Serve): Serve =>
+    async (path, body, init) => {
+      if (free > 0) free--;
+      else {
+        await new Promise<void>((resolve, reject) => {
+          queue.add(resolve);
+          init.signal?.addEventListener(
+            'abort',
+            () => queue.delete(resolve) && reject(init.signal?.reason),
+          );
+        });
+      }
+      return Promise.resolve(serve(path, body, init)).finally(next);
+    };
+}
+
 /** The result of a call, and its time in whole seconds. */
 async function timed(call: PromiseLike<unknown>): Promise<[unknown, number]> {
   const startMs = performance.now();
@@ -114,6 +139,17 @@ describe('a slow response', () => {
   it('sends no later call to a dead endpoint that has had its share', async () => {
     const etcd = new Servers({ a: link(8), b: stopped }).open();
     for (let i = 0; i < 4; i++) expect(await timed(etcd.get('k'))).toEqual(['no error', 8]);
+  });
+
+  it('sends no later write back to an endpoint whose writes have filled six connections', async () => {
+    const limited = sixConnections();
+    const etcd = new Servers({
+      a: limited(slow(5_000)),
+      b: limited(slow(20)),
+      c: limited(slow(20)),
+    }).open();
+    const burst = () => Promise.all(Array.from({ length: 6 }, () => etcd.put('k', 'v')));
+    expect(await timed(burst().then(burst).then(burst))).toEqual(['no error', 5]);
   });
 
   it('answers a login', async () => {
@@ -426,28 +462,7 @@ describe('a read leaves an endpoint', () => {
     [2, 4, 6],
     [2, 20, 6],
   ])('if %i are dead, and %i reads fill six connections', async (dead, count, seconds) => {
-    let free = 6;
-    const queue = new Set<() => void>();
-    const next = (): void => {
-      const [first = () => free++] = queue;
-      queue.delete(first);
-      first();
-    };
-    const limited =
-      (serve: Serve): Serve =>
-      async (path, body, init) => {
-        if (free > 0) free--;
-        else {
-          await new Promise<void>((resolve, reject) => {
-            queue.add(resolve);
-            init.signal?.addEventListener(
-              'abort',
-              () => queue.delete(resolve) && reject(init.signal?.reason),
-            );
-          });
-        }
-        return Promise.resolve(serve(path, body, init)).finally(next);
-      };
+    const limited = sixConnections();
     const others = dead === 1 ? { b: limited(well) } : { b: limited(stopped), c: limited(well) };
     const etcd = new Servers({ a: limited(stopped), ...others }).open();
     const reads = Array.from({ length: count }, () => etcd.get('k'));
