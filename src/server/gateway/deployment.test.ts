@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { createGateway } from './app.ts';
 import { bindingTarget, Deployments } from './deployment.ts';
 import type { GatewayEnv, MemberNamespace } from './gateway_config.ts';
 
@@ -23,4 +24,8 @@ it('the bindings of two clusters in one namespace share no login', () => {
   const envs = [env, { ...env, EDGETCD_CLUSTER: 'b' }, { ...env, EDGETCD_JURISDICTION: 'eu' }];
   const targets = envs.flatMap((each) => [null, 'b'].map((name) => bindingTarget(each, name)));
   expect(new Set(targets.map(({ cluster }) => JSON.stringify(cluster))).size).toBe(6);
+});
+
+it('a binding needs no env before its first call', () => {
+  expect(() => createGateway().binding(undefined as never)).not.toThrow();
 });
