@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import type { RunningDev } from '../../src/cli/dev_server.ts';
 import { type Choice, chooseTarget, type Flags } from '../../src/cli/logins/choose_target.ts';
-import { confinedIn, withConfined, withPlain } from '../../src/cli/logins/confined.ts';
+import { afterLogout, confinedIn, withConfined, withPlain } from '../../src/cli/logins/confined.ts';
 import type { ConfinedLogin, Logins, Profile, SavedHere } from '../../src/cli/logins/login.ts';
 import {
   fileOf,
@@ -9,7 +9,6 @@ import {
   merged,
   type ProfilesFile,
   type Saved,
-  withoutLogin,
 } from '../../src/cli/logins/profiles.ts';
 import type { Place, Project } from '../../src/cli/logins/project.ts';
 import { must } from '../../src/shared/lib/assert.ts';
@@ -90,7 +89,7 @@ export class Machine {
       here: () => save(withConfined(saved, place, name, profile)),
       login: () => save(withPlain(saved, place, name, profile)),
       switch: () => save(withPlain(saved, place, word, named().profile)),
-      logout: () => save({ ...saved, scopes: withoutLogin(scopes, named()) }),
+      logout: () => save(afterLogout(saved, named())),
       '0.4.0': () => {
         this.#shared = { current: name, profiles: { ...this.#shared.profiles, [name]: profile } };
       },

@@ -261,6 +261,8 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     ['login /shop shop', '/repo/scripts', 'refuses: shop', PROD],
     ['login /shop shop', '/repo', 'shop', { ...PROD, endpoints: ['shop'] }],
     ['login /fork fork', '/repo', 'refuses: fork'],
+    ['login /fork fork fork-store-prod', '/repo', 'fork', { profile: 'fork-store-prod' }],
+    ['login /fork fork', '/repo', 'refuses: fork', PROD],
     ['login /repo store', '/worktree', 'store'],
     ['login /home other', '/repo', 'other'],
     [`login /repo store, dev ${STORE} local`, '/repo', 'refuses: dev,store'],
@@ -274,6 +276,8 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     ['here /shop shop, here /shop test test', '/shop', 'test'],
     ['here /shop shop, here /shop test test', '/shop', 'shop', PROD],
     ['here /shop shop, login /shop test test', '/shop', 'test'],
+    ['login /shop shop, here /shop test test, logout /shop test', '/shop', 'endpoints'],
+    ['login /shop shop, here /shop test test', '/shop', 'shop', PROD],
     ['here /shop shop, 0.4.0 /home other', '/shop', 'shop'],
     ['here /shop shop', '/shop', 'endpoints', { endpoints: ['shop'] }],
     ['here /shop shop, here /blog blog', '/shop', 'blog', { ...PROD, endpoints: ['blog'] }],
@@ -312,6 +316,13 @@ describe.each(Object.entries(CASES))('%s', (_, cases) => {
     for (const step of steps.split(', ').filter(Boolean)) machine.do(step);
     expect(textOf(machine.choose(folder, flags))).toBe(target);
   });
+});
+
+it("a limited login with --here ends the lending of its project's earlier one", () => {
+  const machine = new Machine(FOLDERS);
+  machine.do(`login ${STORE} store admin`, { user: 'admin' });
+  machine.do(`here ${STORE} store job`, { user: 'job' });
+  for (const folder of ['/repo', WEB]) expect(machine.choose(folder).kind).toBe('refusal');
 });
 
 const jwtOf = (username: string) => `head.${btoa(JSON.stringify({ username }))}.signature`;

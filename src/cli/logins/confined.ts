@@ -1,5 +1,20 @@
-import type { ConfinedLogin, Logins, Profile, SavedHere } from './login.ts';
-import { loginsIn, nextOrder, type Saved, whereOf, withLogin, withReplaced } from './profiles.ts';
+import {
+  type ConfinedLogin,
+  isConfined,
+  type Login,
+  type Logins,
+  type Profile,
+  type SavedHere,
+} from './login.ts';
+import {
+  loginsIn,
+  nextOrder,
+  type Saved,
+  whereOf,
+  withLogin,
+  withoutLogin,
+  withReplaced,
+} from './profiles.ts';
 import type { Mark, Place } from './project.ts';
 import { contains, isOwn } from './ties.ts';
 
@@ -53,10 +68,23 @@ export function plainLoginsOf({ scopes }: Saved, place: Place, name: string) {
   });
 }
 
+/** Whether the place is the folder of a project that has a current plain login. */
+function hasCurrentPlain({ scopes }: Saved, { folder, projects, projectIn }: Place): boolean {
+  const project = projects.find((it) => it.folder === folder);
+  return !!project && loginsIn(scopes, projectIn).current.some((it) => isOwn(project, it));
+}
+
+export const replacesPlain = (saved: Saved, place: Place, name: string) =>
+  hasCurrentPlain(saved, place) || plainLoginsOf(saved, place, name).length > 0;
+
 /** Makes the profile the current one of the place's folder, and of no other. */
 export function withConfined(before: Saved, place: Place, name: string, profile: Profile): Saved {
   const { folder, repository, projects } = place;
-  const plain = plainLoginsOf(before, place, name);
+  // A plain login of another name must not stay current: other folders would go on borrowing it.
+  const selected = hasCurrentPlain(before, place)
+    ? withLogin(before.scopes, place, name, profile)
+    : before.scopes;
+  const plain = plainLoginsOf({ ...before, scopes: selected }, place, name);
   const mark = place.markOf(folder) ?? {};
   // A login in a folder that has moved replaces the one at its old path.
   const old = before.here.filter(
@@ -70,12 +98,12 @@ export function withConfined(before: Saved, place: Place, name: string, profile:
     repository,
     project: projects[0] ?? null,
     // After all plain logins so far, and before the next one of any release.
-    order: nextOrder(before.scopes) - 0.5,
+    order: nextOrder(selected) - 0.5,
     isCurrent: true,
     wasLent: plain.length > 0 || old.some((it) => it.wasLent),
   };
   const others = before.here.filter((it) => !old.includes(it));
-  const scopes = plain.reduce(withReplaced, before.scopes);
+  const scopes = plain.reduce(withReplaced, selected);
   return { scopes, here: [...withNoCurrent(others, folder), login] };
 }
 
@@ -84,6 +112,13 @@ export function withPlain(before: Saved, place: Place, name: string, profile: Pr
   const others = before.here.filter((it) => it.folder !== place.folder || it.name !== name);
   const scopes = withLogin(before.scopes, place, name, profile);
   return { scopes, here: withNoCurrent(others, place.folder) };
+}
+
+export function afterLogout({ scopes, here }: Saved, login: Login): Saved {
+  return {
+    scopes: isConfined(login) ? scopes : withoutLogin(scopes, login),
+    here: here.filter(({ profile }) => profile !== login.profile),
+  };
 }
 
 const withNoCurrent = (here: readonly SavedHere[], folder: string) =>
