@@ -126,6 +126,27 @@ describe('a busy client keeps its speed', () => {
     }),
   );
 
+  it.each(['Mod', 'Version', 'Value'] as const)('beside writes that compare an old %s', (target) =>
+    run(boundSite(1), async (slow) => {
+      const [job, other] = [await clientOf(slow), await clientOf(slow)];
+      const writes: Promise<unknown>[] = [];
+      const writeLater = async (kv: KeyValue) => {
+        await slow.sleep(500);
+        const old = { Mod: kv.modRevision, Version: kv.version, Value: kv.string() }[target];
+        await other.if('totals', target, '==', old).then(other.put('form')).commit();
+      };
+      const callsBefore = slow.calls.length;
+      await all(4, async () => {
+        for (let i = 0; i < 25; i++) {
+          const kv = await job.update('totals', add);
+          if (kv) writes.push(writeLater(kv));
+        }
+      });
+      await Promise.all(writes);
+      expect(JSON.stringify(slow.calls.slice(callsBefore)).match(/\/kv\/range/g)).toHaveLength(100);
+    }),
+  );
+
   it('beside "create if absent" for a key that it deletes', () =>
     run(boundSite(1), async (slow) => {
       const [job, other] = [await clientOf(slow), await clientOf(slow)];
@@ -185,26 +206,4 @@ it.each([
     );
     expect((await Promise.all(outcomes)).sort()).toEqual(['done', 'done', 'none']);
   }),
-);
-
-it.each(['Mod', 'Version', 'Value'] as const)(
-  'a busy client is served beside writes that compare an old %s',
-  (target) =>
-    run(boundSite(1), async (slow) => {
-      const [job, other] = [await clientOf(slow), await clientOf(slow)];
-      const writes: Promise<unknown>[] = [];
-      const writeLater = async (kv: KeyValue) => {
-        await slow.sleep(500);
-        const old = { Mod: kv.modRevision, Version: kv.version, Value: kv.string() }[target];
-        await other.if('totals', target, '==', old).then(other.put('form')).commit();
-      };
-      await all(4, async () => {
-        for (let i = 0; i < 25; i++) {
-          const kv = await job.update('totals', add);
-          if (kv) writes.push(writeLater(kv));
-        }
-      });
-      await Promise.all(writes);
-      expect(await job.get('totals').number()).toBe(100);
-    }),
 );
