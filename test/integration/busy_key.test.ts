@@ -101,7 +101,13 @@ it.each([4, 20])('three loops share a key, with members %i ms apart', (peerMs) =
       }
       return wins;
     };
-    expect(Math.min(...(await Promise.all([loop(), loop(), loop()])))).toBeGreaterThan(1);
+    const lastIndex = async () =>
+      (await new Etcd({ binding }).call('/v3/maintenance/status', {})).raftIndex;
+    const before = await lastIndex();
+    const wins = await Promise.all([loop(), loop(), loop()]);
+    expect(Math.min(...wins)).toBeGreaterThan(1);
+    // A read answers each loser, so only the wins take the log.
+    expect((await lastIndex()) - before).toBe(wins.reduce((a, b) => a + b));
   }),
 );
 
