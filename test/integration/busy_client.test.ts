@@ -144,6 +144,7 @@ describe('a busy client keeps its speed', () => {
       });
       await Promise.all(writes);
       expect(JSON.stringify(slow.calls.slice(callsBefore)).match(/\/kv\/range/g)).toHaveLength(100);
+      expect(await job.get('totals').number()).toBe(100);
     }),
   );
 
