@@ -135,6 +135,8 @@ export interface Typing {
   readonly variables?: Readonly<Record<string, string>>;
   /** The shell is a terminal, at which the user gives this answer. */
   readonly answer?: 'y' | 'n';
+  /** What a pipe feeds to the command. */
+  readonly input?: string;
   /** Another release of the program. */
   readonly program?: Program;
 }
@@ -244,7 +246,7 @@ export class World {
 
   /** Runs `edgetcd` with these words, which have no spaces, or are in the quotes `$'\x61'`. */
   async type(line: string, typing: Typing = {}) {
-    const { folder = this.home, variables, answer, program = this.#product } = typing;
+    const { folder = this.home, variables, answer, input, program = this.#product } = typing;
     const texts = { output: '', errors: '', text: '' };
     const isTTY = answer !== undefined;
     const sink = (name: 'output' | 'errors') => ({
@@ -253,7 +255,9 @@ export class World {
         for (const each of [name, 'text'] as const) texts[each] += Buffer.from(chunk);
       },
     });
-    const stdin = Object.assign(new PassThrough(), { isTTY }).end(`${answer ?? ''}\n`) as never;
+    const stdin = Object.assign(new PassThrough(), { isTTY }).end(
+      `${answer ?? input ?? ''}\n`,
+    ) as never;
     const env = { ...this.#variables, ...variables };
     const streams = program.streamsOf({
       stdin,
