@@ -145,6 +145,89 @@ describe('a login', () => {
   });
 });
 
+describe('the secret of a login', () => {
+  it('comes from a flag, a variable, an earlier login at that URL, or the user', async () => {
+    await using world = new World(product);
+    const [shop, blog] = [await world.worker('shop'), await world.worker('blog')];
+    const line = `login ${shop.url} --as prod --here`;
+    const ways = [
+      ['', { answer: shop.secret }, 'that you have typed'],
+      ['', {}, `saved for ${shop.url}/edgetcd in the profile prod`],
+      ['', { variables: { EDGETCD_OPERATOR_TOKEN: shop.secret } }, 'from the variable EDGETCD_OP'],
+      ['', { variables: { EDGETCD_TOKEN: shop.secret } }, 'from the variable EDGETCD_TOKEN'],
+      [` --token ${shop.secret}`, {}, 'from --token'],
+    ] as const;
+    let folder = world.project('shop');
+    for (const [flag, typing, source] of ways) {
+      renameSync(folder, `${folder}2`);
+      folder += '2';
+      const { errors } = await world.type(line + flag, { ...typing, folder });
+      expect(errors).toContain(`taking the secret ${source}`);
+      expect(errors).not.toContain(shop.secret);
+      expect(await world.type('put key 1', { folder })).toMatchObject({ code: 0 });
+    }
+    const variables = { EDGETCD_OPERATOR_TOKEN: blog.secret };
+    const errors = expect.stringContaining('unset it');
+    expect(await world.type(line, { variables })).toMatchObject({ code: 13, errors });
+    const sent = vi.spyOn(blog, 'fetch');
+    expect((await world.type(`login ${blog.url} --as prod`)).errors).toContain('no terminal');
+    expect(JSON.stringify(sent.mock.calls)).not.toContain(shop.secret);
+  });
+
+  it('is asked for if the saved one is replaced, or only for reads', async () => {
+    await using world = new World(product);
+    const shop = await world.worker('shop');
+    await world.logIn(shop, 'reader --read-only');
+    const line = `login ${shop.url} --as prod`;
+    expect((await world.type(line)).errors).toContain('no terminal');
+    expect(await world.type(`${line} --read-only`)).toMatchObject({ code: 0 });
+    await world.logIn(shop, 'prod');
+    const answer = `new-${shop.secret}`;
+    shop.deploy({ EDGETCD_OPERATOR_TOKEN: answer });
+    expect((await world.type(line, { answer })).errors).toContain('rejects the saved secret');
+    expect(await world.type('put key 1')).toMatchObject({ code: 0 });
+  });
+});
+
+it.each([
+  [' --here', ' --here'],
+  [' --here', ''],
+  ['', ' --here'],
+])('a switch names the folders that stay: store%s, root%s', async (ofStore, ofRoot) => {
+  await using world = new World(product);
+  const [shop, staging] = [await world.worker('shop'), await world.worker('staging')];
+  const [store, root] = [world.project('repo/apps/store'), join(world.home, 'repo')];
+  const staying = ({ errors }: { errors: string }) => errors.match(/.* stays with \w+/g) ?? [];
+  await world.logIn(shop, 'prod --here', { folder: world.project('repo-beside') });
+  await world.logIn(shop, `prod${ofStore}`, { folder: store });
+  // A folder with a plain login refuses its commands instead.
+  const below = ofStore ? [`${store} stays with prod`] : [];
+  expect(staying(await world.logIn(staging, `staging${ofRoot}`, { folder: root }))).toEqual(below);
+  expect(staying(await world.logIn(shop, `prod${ofRoot}`, { folder: root }))).toEqual([]);
+  expect(staying(await world.type('login --as staging', { folder: root }))).toEqual(below);
+  expect((await world.type('get key', { folder: store })).code).toBe(ofStore ? 0 : 128);
+  const above = ofRoot ? [`${root} stays with staging`] : [];
+  expect(staying(await world.type('login --as prod', { folder: store }))).toEqual(above);
+});
+
+it.each([' --here', ''])('a refusal lists all logins%s, with flags that work', async (here) => {
+  await using world = new World(product);
+  const names = ['blog', 'prod', 'staging'];
+  for (const name of names) {
+    const [worker, folder] = [
+      await world.worker(name),
+      world.project(name === 'blog' ? name : 'shop'),
+    ];
+    await put(worker, name);
+    await world.logIn(worker, name + here, { folder });
+  }
+  const reached: string[] = [];
+  for (const flags of (await world.type('snapshot a.db')).errors.match(/--profile .*/g) ?? []) {
+    reached.push((await world.type(`get key --print-value-only ${flags}`)).output.trim());
+  }
+  expect(reached.sort()).toEqual(names);
+});
+
 it('a login with --here replaces a lent one, and stays confined through a switch', async () => {
   await using world = new World(product);
   const [shop, staging] = [await world.worker('shop'), await world.worker('staging')];

@@ -134,7 +134,7 @@ export interface Typing {
   readonly folder?: string;
   readonly variables?: Readonly<Record<string, string>>;
   /** The shell is a terminal, at which the user gives this answer. */
-  readonly answer?: 'y' | 'n';
+  readonly answer?: string;
   /** What a pipe feeds to the command. */
   readonly input?: string;
   /** Another release of the program. */
@@ -255,7 +255,7 @@ export class World {
         for (const each of [name, 'text'] as const) texts[each] += Buffer.from(chunk);
       },
     });
-    const stdin = Object.assign(new PassThrough(), { isTTY }).end(
+    const stdin = Object.assign(new PassThrough(), { isTTY, setRawMode() {} }).end(
       `${answer ?? input ?? ''}\n`,
     ) as never;
     const env = { ...this.#variables, ...variables };
