@@ -21,7 +21,7 @@ it('one help text lists every command, and each command has its own', async () =
   expect((await run('lease')).output).toMatch(/lease keep-alive/);
   expect((await run('member -h --nonsense')).output).toMatch(/--listen-peer-urls/);
   expect((await run('snapshot save --help')).output).toMatch(/own format, which etcdutl cannot/);
-  expect((await run('completion bash')).output).toMatch(/'cluster delete'\) list='--yes /);
+  expect((await run('completion bash')).output).toMatch(/'cluster delete'\) list='--with-backups /);
 }, 60_000);
 
 it.each([

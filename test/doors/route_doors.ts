@@ -53,6 +53,7 @@ const ADMINISTRATION: readonly Route[] = [
   ['PATCH /clusters/other', operator, long('{"limits":{}}')],
   ['POST /clusters/other/copy', operator, long('{"to":"other"}')],
   ['DELETE /clusters/absent', operator],
+  ['DELETE /clusters/absent/backups', operator],
 ];
 
 export function v2(visitor: Visitor): OpenDoor {

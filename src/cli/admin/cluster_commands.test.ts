@@ -83,6 +83,14 @@ test('deletes only after a confirmation', async () => {
   expect(requests).toHaveLength(1);
 });
 
+test('keeps the cluster if its release cannot delete backups', async () => {
+  expect(await runAt('delete a --with-backups --yes --token t', '', 405)).toMatchObject({
+    code: 1,
+    errors: expect.stringContaining('runs an earlier release'),
+    requests: [{ request: 'DELETE /clusters/a/backups?dry-run=true' }],
+  });
+});
+
 test.each([
   ['list --prefix room-', 'GET /clusters?prefix=room-&after=', ''],
   ['describe a', 'GET /clusters/a', ''],
@@ -118,6 +126,8 @@ test.each([
   ['create a --members 2', '--members must be one of 1, 3, 5, 7, not "2"'],
   ['create a --members 3 --locations weur', '--members and --locations exclude each other'],
   ['create a --bytes none', '--bytes must be a whole number above 0, not "none"'],
+  ['delete a --with-backups --yes', 'needs the secret EDGETCD_OPERATOR_TOKEN'],
+  ['delete a/../b --with-backups --token t', 'the name of a cluster consists of'],
   ['limits a', 'there is no limit to change'],
   ['limits a --bytes 0', '--bytes must be a whole number above 0'],
   ['copy a b --revision 0', '--revision must be a number from 1'],

@@ -5,13 +5,18 @@ import {
   type NamedCluster,
 } from '../../client/index.ts';
 import { intIn, oneOf, textValue } from '../../node/common/flag_values.ts';
+import { nameProblem } from '../../shared/api/clusters/definition.ts';
 import { type CommandLine, Wanted } from '../../shared/lib/command.ts';
+import { messageOf } from '../../shared/lib/error.ts';
 import { noLosses } from '../../shared/records/ended_leases.ts';
 import { printLosses } from '../client/changes.ts';
+import { counted } from '../client/go_text.ts';
 import type { ClientCommand, Commands } from '../command.ts';
-import { Failure } from '../failure.ts';
+import { badArguments, Failure } from '../failure.ts';
 import { FORMATS, OPERATOR_TOKEN_FLAG } from '../global_flags.ts';
+import { DeploymentClient } from '../snapshot/deployment_client.ts';
 import type { ClientFlag } from '../spelling.ts';
+import type { Target } from '../target.ts';
 import type { Task } from '../task.ts';
 import { isConfirmed } from '../terminal.ts';
 
@@ -43,7 +48,7 @@ interface Action extends Pick<ClientCommand, 'about' | 'flags' | 'examples'> {
     task: Task,
     name: string,
     second: string,
-  ) => (clusters: Clusters) => Promise<NamedCluster | void>;
+  ) => (clusters: Clusters, target: Target) => Promise<NamedCluster | void>;
 }
 
 export const commands: Commands = {
@@ -92,11 +97,17 @@ export const commands: Commands = {
     },
   }),
   'cluster delete': commandOf({
-    about: 'Deletes a named cluster and its data.',
+    about: 'Deletes a named cluster and its data. Its backups stay by default.',
     names: ['<name>'],
-    flags: [{ flag: 'yes', short: 'y', meaning: 'Do not ask' }],
-    examples: ['cluster delete room-42 --yes'],
-    read: (task, name) => (clusters) => remove(task, clusters, name),
+    flags: [
+      { flag: 'with-backups', meaning: 'Also delete its backups, even if it is already deleted' },
+      { flag: 'yes', short: 'y', meaning: 'Do not ask' },
+    ],
+    examples: ['cluster delete room-42 --yes', 'cluster delete _rehearsal --with-backups'],
+    read: (task, name) => (clusters, target) =>
+      task.line.isOn('with-backups')
+        ? removeWithBackups(task, clusters, name, target)
+        : remove(task, clusters, name),
   }),
   'cluster limits': commandOf({
     about: 'Changes the limits of a named cluster. The value none removes a limit.',
@@ -130,7 +141,7 @@ function commandOf({ names, flags = [], isReading, read, ...described }: Action)
         target.announce(task.args.at(-1));
       }
       try {
-        const cluster = await request((await target.etcd()).clusters);
+        const cluster = await request((await target.etcd()).clusters, target);
         if (cluster) task.out.line(isJson(task) ? jsonOf(cluster) : descriptionOf(cluster));
         if (cluster) printLosses(task.err, { ...noLosses(), ...cluster.inexact });
       } catch (error) {
@@ -175,16 +186,44 @@ function count(text: string): number {
   throw new Wanted('a whole number above 0');
 }
 
-async function remove(task: Task, clusters: Clusters, name: string): Promise<void> {
-  if (!task.line.isOn('yes')) {
-    if (!task.input.isTTY) {
-      throw new Failure(`nothing was deleted: add --yes to delete ${name} without a question`);
-    }
-    const question = `Delete the cluster ${name} and its data?`;
-    if (!(await isConfirmed(task, question))) throw new Failure('nothing was deleted');
+/** @throws Failure unless the user agrees */
+async function confirmDeletion(task: Task, what: string): Promise<void> {
+  if (task.line.isOn('yes')) return;
+  if (!task.input.isTTY) {
+    throw new Failure(`nothing was deleted: add --yes to delete ${what} without a question`);
   }
+  if (!(await isConfirmed(task, `Delete ${what}?`))) throw new Failure('nothing was deleted');
+}
+
+async function remove(task: Task, clusters: Clusters, name: string): Promise<void> {
+  await confirmDeletion(task, `the cluster ${name} and its data`);
   await clusters.delete(name);
   if (!isJson(task)) task.out.line(`${name} is deleted`);
+}
+
+async function removeWithBackups(task: Task, clusters: Clusters, name: string, target: Target) {
+  const { deploymentUrls, access, fetch } = target;
+  const problem = nameProblem(name);
+  if (problem !== null) throw badArguments(problem);
+  if (!access.token) throw badArguments('--with-backups needs the secret EDGETCD_OPERATOR_TOKEN');
+  const client = new DeploymentClient(deploymentUrls, access.token, fetch).named(name);
+  const found = await client.deleteBackups({ isDryRun: true });
+  const amount = counted(found.backups, 'backup');
+  await confirmDeletion(
+    task,
+    found.exists
+      ? `the cluster ${name}, its data and ${amount}`
+      : `${amount} of the deleted cluster ${name}`,
+  );
+  if (found.exists) await clusters.delete(name);
+  const { backups, ofOthers } = await client.deleteBackups().catch((error: unknown) => {
+    const state = `${name} is deleted, but backups may remain, so repeat the command`;
+    throw new Failure(`${state}: ${messageOf(error)}`);
+  });
+  if (!isJson(task)) task.out.line(`${name} is deleted, with ${counted(backups, 'backup')}`);
+  if (ofOthers === 0) return;
+  const kept = `${counted(ofOthers, 'backup')} of that name from another Worker, or without an owner`;
+  task.err.line(`the bucket keeps ${kept}`);
 }
 
 /** The columns of a list. The name is last, because only its length has no bound here. */

@@ -2,7 +2,12 @@ import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { responseError } from '../../node/common/response_error.ts';
 import { messageOf, StartError } from '../../node/common/start_error.ts';
-import type { Backup, BackupList, BackupPage } from '../../shared/api/backup/backup.ts';
+import type {
+  Backup,
+  BackupDeletion,
+  BackupList,
+  BackupPage,
+} from '../../shared/api/backup/backup.ts';
 import type {
   DataSummary,
   RestoredMember,
@@ -25,6 +30,8 @@ const RESPONSE_MS = 30_000;
 const UPLOAD_BYTES_PER_MS = 32;
 /** The responses of a proxy or a supervisor whose member is down. */
 const DOWN = new Set([502, 503, 504]);
+
+const EARLIER_RELEASE = 'the Worker runs an earlier release: deploy this one';
 
 class UnreachableError extends StartError {}
 
@@ -211,6 +218,11 @@ export class DeploymentClient {
     return backups.find((backup) => backup.name === name);
   }
 
+  /** Deletes the backups of this named cluster, once it is deleted. @throws StartError */
+  deleteBackups({ isDryRun = false } = {}): Promise<BackupDeletion> {
+    return this.#fetch(this.#first, `/backups?dry-run=${isDryRun}`, { method: 'DELETE' });
+  }
+
   /** The bytes of a small backup. @throws StartError */
   content(name: string): Promise<Uint8Array> {
     const path = `/backups?${new URLSearchParams({ name, content: 'true' })}`;
@@ -223,7 +235,7 @@ export class DeploymentClient {
     const query = new URLSearchParams({ all: 'true', ...(jurisdiction && { jurisdiction }) });
     for (;;) {
       const page = await this.#fetch<BackupPage>(this.#first, `/backups?${query}`);
-      if (!page.worker) throw new StartError('the Worker runs an earlier release: deploy this one');
+      if (!page.worker) throw new StartError(EARLIER_RELEASE);
       backups.push(...page.backups);
       if (page.cursor === undefined) return { ...page, backups };
       query.set('cursor', page.cursor);
@@ -276,6 +288,8 @@ export class DeploymentClient {
       const response = await this.#send(endpoint + path, { ...init, headers, signal });
       if (response.ok) return await read(response);
       const error = await responseError(endpoint, response);
+      if (response.status === 405 && init.method === 'DELETE')
+        throw new StartError(EARLIER_RELEASE);
       throw DOWN.has(response.status) ? new UnreachableError(error.message) : error;
     } catch (error) {
       if (error instanceof StartError) throw error;

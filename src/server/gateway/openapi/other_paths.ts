@@ -40,6 +40,7 @@ const ROUTES: Readonly<Record<string, readonly Route[]>> = {
     ['get', '/restore', 'The state of a restore in place', 'data'],
     ['post', '/restore', 'A step of a restore in place', 'step id'],
     ['put', '/clusters/{name}/restore', 'Takes over a lost cluster', 'deleted-ms replaced-ms'],
+    ['delete', '/clusters/{name}/backups', 'Deletes the backups of a deleted cluster', 'dry-run'],
   ],
   WORKERS_KV: [['get post', '/kv', 'The namespaces that move, or a step of their copy']],
   MEMBERS: [

@@ -1,7 +1,7 @@
 import { AS_ROOT, type Call } from '../../../shared/api/auth/admission.ts';
 import {
-  backupName,
   backupOwner,
+  deletionMarkName,
   listBackups,
   ownBackupsAfterMs,
 } from '../../../shared/api/backup/backup.ts';
@@ -477,7 +477,7 @@ export class NamedCluster implements NamedEnvironment {
     const cluster = clusterPath(this.#role.deployment, this.#role.cluster);
     if (!bucket || (await listBackups(bucket, cluster)).length === 0) return;
     const owner = backupOwner(bindings.MEMBER, jurisdiction);
-    await bucket.put(backupName(cluster, nowMs(), 'r0-0', owner, 'deleted'), EMPTY_BYTES);
+    await bucket.put(deletionMarkName(cluster, nowMs(), owner), EMPTY_BYTES);
   }
 
   /** @throws Error */

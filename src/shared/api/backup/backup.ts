@@ -1,6 +1,7 @@
 import { digestOf } from '../clusters/access.ts';
 import type { ClusterDefinition } from '../clusters/definition.ts';
 import type { Jurisdiction } from '../placement/jurisdiction.ts';
+import type { Retry } from './bucket_retry.ts';
 
 /** The part of an R2 bucket that backups need. */
 export type BackupBucket = Pick<
@@ -76,6 +77,16 @@ export interface BackupPage {
   readonly jurisdictions: readonly Jurisdiction[];
 }
 
+/** The response to DELETE /clusters/<name>/backups. */
+export interface BackupDeletion {
+  /** Whether the cluster exists, which it may only in a dry run. */
+  readonly exists: boolean;
+  /** How many backups were deleted, or would be. */
+  readonly backups: number;
+  /** How many stay, because another Worker owns them or they record no owner. */
+  readonly ofOthers: number;
+}
+
 /**
  * The time after which the backups under a cluster's name are its own. Earlier ones are those of a
  * deleted cluster. @param definition null for the deployment's own cluster
@@ -118,6 +129,10 @@ export function backupName(
 ): string {
   const time = new Date(atMs).toISOString().replace(/[-:]|\.\d+/g, '');
   return `${cluster}/${time}-${state}${owner}.${mark ?? 'snapshot'}`;
+}
+
+export function deletionMarkName(cluster: string, atMs: number, owner: string): string {
+  return backupName(cluster, atMs, 'r0-0', owner, 'deleted');
 }
 
 /** Null if it is not the name of a backup. */
@@ -166,4 +181,11 @@ export async function listBackups(bucket: BackupBucket, cluster: string): Promis
     cursor = page.cursor;
   } while (cursor !== undefined);
   return backups;
+}
+
+export async function deleteBackups(bucket: BackupBucket, names: readonly string[], retry: Retry) {
+  // R2 deletes at most a thousand objects at once.
+  for (let at = 0; at < names.length; at += 1_000) {
+    await retry(() => bucket.delete(names.slice(at, at + 1_000)));
+  }
 }

@@ -76,6 +76,8 @@ export async function callDirectory(
 const absent = (key: string) => ({ key_utf8: key, target: 'CREATE', create_revision: '0' });
 const remove = (key: string) => ({ request_delete_range: { key_utf8: key } });
 const read = (key: string) => ({ request_range: { key_utf8: key } });
+const registrationReads = (name: string) =>
+  [ACTIVE, DELETED, DELETING].map((folder) => read(folder + name));
 
 /**
  * Registers a cluster unless it exists.
@@ -88,12 +90,17 @@ export function registerRequest(
   deletion: string,
 ): DirectoryRequest {
   const [active, deleted] = [ACTIVE + name, DELETED + name];
-  const reads = [read(active), read(deleted), read(DELETING + name)];
+  const reads = registrationReads(name);
   return txn({
     compare: [absent(active), { key_utf8: deleted, target: 'MOD', mod_revision: deletion }],
     success: [{ request_put: { key_utf8: active, value_utf8: JSON.stringify(record) } }, ...reads],
     failure: reads,
   });
+}
+
+/** Only reads the {@link Registration} of a name. */
+export function registrationRequest(name: string): DirectoryRequest {
+  return txn({ success: registrationReads(name) });
 }
 
 export function readRegistration(body: string): Registration {
