@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { collection, type Records, records } from '../../src/client/records/index.ts';
 import { ENTRIES_MAX } from '../../src/shared/config/records.ts';
 import { allSteps, reindexAll } from '../support/client/records.ts';
-import { idsOf, rigged, times } from '../support/client/records_rig.ts';
+import { idsOf, rigged, times, users } from '../support/client/records_rig.ts';
 
 /** The calls of `edgetcd/records` that work on all records of a selection, and indexes of tags. */
 
@@ -252,3 +252,31 @@ describe('an index of tags', () => {
     }),
   );
 });
+
+it.each([null, undefined] as never[])('no call takes %s for all keys to delete', (none) =>
+  rigged(async ({ etcd, db }) => {
+    await db.put(users, 'a', { town: 'Mainz' });
+    const selections = ['equal', 'gt', 'gte', 'lt', 'lte', 'prefix'].flatMap((name) => [
+      { [name]: none },
+      { index: 'town', [name]: none },
+    ]);
+    const calls = [
+      ...[...selections, { index: 'town', equal: [none] }, none].flatMap((selection) => [
+        () => db.deleteMany(users, selection as never),
+        () => db.updateMany(users, selection as never, () => null),
+      ]),
+      () => db.delete(users, none),
+      () => etcd.delete().key(none),
+      () => etcd.delete().prefix(none),
+      () => etcd.delete().inRange(none),
+      () => etcd.delete().inRange({ start: none, end: 'z' }),
+      () => etcd.delete().inRange({ start: 'a', end: none }),
+      () => etcd.namespace('users/').delete().prefix(none),
+      () => etcd.namespace(none).delete().all(),
+      () => etcd.cluster(none).delete().all(),
+    ];
+    for (const call of calls)
+      await expect(async () => call(), `${call}`).rejects.toThrow(TypeError);
+    expect(await db.count(users)).toBe(1);
+  })(),
+);

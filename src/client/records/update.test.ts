@@ -1,4 +1,5 @@
-import { describe, expect, it } from 'vitest';
+import { isDeepStrictEqual } from 'node:util';
+import { describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
 import { intBetween, seededPrng } from '../../shared/lib/prng.ts';
 import { collection } from './collection.ts';
@@ -260,6 +261,42 @@ describe('an update', () => {
       }
     },
   );
+});
+
+describe('an update whose validator hides nothing, and accepts its own output', () => {
+  it.each<[string, z.ZodType, unknown]>([
+    ['lower case', z.string().toLowerCase(), 'Admin'],
+    ['trimmed text', z.string().trim(), ' a '],
+    ["a form's date", z.coerce.date(), '2026-03-01'],
+    ['a coerced number', z.coerce.number(), '5'],
+    ['a default', n.default(1), undefined],
+    ['a fallback', z.enum(['a']).catch('a'), 'b'],
+  ])('finds an item with %s by deep equality', async (_, field, value) => {
+    const Team = z.object({ members: z.array(z.object({ n, field })) });
+    const stored = { members: [1, 2].map((n) => ({ n, field: value })) };
+    const [leaving] = Team.parse(stored).members;
+    const result = await storedAfter(Team, stored, (old) => ({
+      members: old.members.filter((member) => !isDeepStrictEqual(member, leaving)),
+    }));
+    expect(result).toEqual({ members: [{ n: 2, field: value ?? 1 }] });
+  });
+
+  it('keeps the value behind a fallback in an item that moves to another field', async () => {
+    const Items = z.array(z.object({ n, plan: z.enum(['free']).catch('free') }));
+    const item = { n: 1, plan: 'of a later release' };
+    const Lists = z.object({ open: Items, done: Items });
+    const move = (old: z.output<typeof Lists>) => ({ open: [], done: [...old.done, ...old.open] });
+    const result = await storedAfter(Lists, { open: [item], done: [] }, move);
+    expect(result).toEqual({ open: [], done: [item] });
+  });
+
+  it('does not serialize each item of an untouched list', async () => {
+    const Order = z.object({ n, lines: z.array(z.object({ n, name: z.string().trim() })) });
+    const lines = Array.from({ length: 100 }, (_, n) => ({ n, name: ` ${n}` }));
+    using stringify = vi.spyOn(JSON, 'stringify');
+    expect(await storedAfter(Order, { n: 1, lines }, counted)).toEqual({ n: 2, lines });
+    expect(stringify.mock.calls.length).toBeLessThan(lines.length);
+  });
 });
 
 describe('stripUnknown', () => {
