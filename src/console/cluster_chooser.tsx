@@ -22,7 +22,7 @@ export function ClusterChooser() {
         onClick={() => setOpen(true)}
       >
         <Boxes size={15} aria-hidden />
-        <span>{clusterName.value ?? givenName ?? 'main cluster'}</span>
+        <span>{clusterName.value ?? givenName ?? 'default cluster'}</span>
         {givenName === null && <ChevronDown size={14} aria-hidden />}
       </button>
       {isOpen && <ClusterList close={() => setOpen(false)} />}

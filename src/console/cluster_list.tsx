@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks';
 import type { Etcd, NamedCluster } from '../client/index.ts';
+import { sizeText } from '../shared/lib/size_text.ts';
 import { dollars } from './cost/causes.ts';
 import { Dialog } from './ui/dialog.tsx';
 import { Problem } from './ui/screen.tsx';
-import { size } from './ui/text.tsx';
 import { useData } from './ui/use_data.ts';
 
 /** A user types the beginning of a name rather than read a longer list. */
@@ -24,14 +24,14 @@ export function ClusterList({ close }: { readonly close: () => void }) {
       {problem !== null && <Problem text={problem} />}
       <ul class="choice">
         <li>
-          <a href={urlOf(null)}>main cluster</a>
+          <a href={urlOf(null)}>default cluster</a>
         </li>
         {value?.map(({ name, bytes, monthDollars }) => (
           <li>
             <a href={urlOf(name)}>
               <span>{name}</span>
               <span class="muted">
-                {size(bytes)} · {dollars(monthDollars)} this month
+                {sizeText(bytes)} · {dollars(monthDollars)} this month
               </span>
             </a>
           </li>

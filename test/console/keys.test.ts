@@ -291,6 +291,7 @@ describe('large stores', () => {
       await Promise.all(Array.from({ length: 10 }, (_, j) => putMany(i + 100 * j, 100)));
     }
     const page = await site.visit('#/keys?prefix=many/');
+    await page.getByRole('button', { name: 'Read more' }).click();
     await page.getByText('100,000 entries, 100,000 keys in all').waitFor({ timeout: 60_000 });
     await page.getByRole('listbox').focus();
     await page.keyboard.press('End');

@@ -81,7 +81,7 @@ it("the console works on the owner's route, also for a tenant", async () => {
   await shows('keys', 'orders');
   // The event arrives by a WebSocket.
   await owner.put('motd', 'hello');
-  await page.getByText('motd').click();
+  await page.getByRole('table').getByText('motd').click();
   await allowEditing(page);
   await keyPane(page).getByRole('button', { name: 'Edit' }).click();
   await write(page, 'changed');
@@ -95,7 +95,7 @@ it("the console works on the owner's route, also for a tenant", async () => {
   );
   await shows('access', /^Authentication is off/);
   await shows('cost', /^The sums include 1 named cluster/);
-  await page.getByRole('button', { name: 'main cluster' }).click();
+  await page.getByRole('button', { name: 'default cluster' }).click();
   await page.getByRole('link', { name: /^shop/ }).click();
   await page.getByRole('link', { name: 'Keys', exact: true }).click();
   await page.getByText('topic').waitFor();

@@ -1,6 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Etcd } from '../../src/client/index.ts';
+import { fillShop } from './shop.ts';
 import { allowEditing, keyPane, Site } from './site.ts';
 
 /**
@@ -30,6 +31,16 @@ try {
     .waitFor();
   await page.waitForTimeout(1_000);
   await page.screenshot({ path: join(directory, 'console-changes.png') });
+  using root = new Etcd({
+    endpoints: site.cluster.endpoints,
+    auth: { username: 'root', password: PASSWORD },
+  });
+  await fillShop(root);
+  await page.getByRole('switch').uncheck();
+  await page.goto(`${site.url}#/keys?prefix=users/&index=email`);
+  await page.getByRole('table').waitFor();
+  await page.getByText('keys in all').waitFor();
+  await page.screenshot({ path: join(directory, 'console-table.png') });
 } finally {
   await site.close();
 }

@@ -139,7 +139,7 @@ describe('each screen does its work', () => {
     const page = await site.visit('#/members');
     const cards = page.getByRole('article');
     await cards.nth(2).waitFor();
-    await page.getByText(/ of 2\.0 GiB used$/).waitFor();
+    await page.getByText(/ of 2\.1 GB used$/).waitFor();
     const leader = await page.getByRole('article').filter({ hasText: 'leader' }).textContent();
     await allowEditing(page);
     await page.getByRole('button', { name: /lead/i }).first().click();
@@ -183,8 +183,8 @@ describe('named clusters', () => {
   it('have their size and cost in the list, and count in the bill', async () => {
     const page = await site.visit('#/cost');
     await page.getByText(/^The sums include 1 named cluster/).waitFor();
-    await page.getByRole('button', { name: 'main cluster' }).click();
-    await page.getByRole('link', { name: /^room .*KiB.*this month/ }).waitFor();
+    await page.getByRole('button', { name: 'default cluster' }).click();
+    await page.getByRole('link', { name: /^room .*kB.*this month/ }).waitFor();
   });
 
   it('show their name and their authentication to the operator', async () => {

@@ -91,16 +91,16 @@ export async function write(page: Page, text: string): Promise<void> {
 }
 
 /** What keeps people with a keyboard or a screen reader out, as axe finds it. */
-export async function obstacles(page: Page): Promise<string[]> {
+export async function obstacles(page: Page, { withMinor = false } = {}): Promise<string[]> {
   // After a change of the theme, colours fade for a moment.
   await page.evaluate('Promise.allSettled(document.getAnimations().map((each) => each.finished))');
   // The policy of the page does not concern scripts that the browser's debugger adds.
   await page.evaluate(axe.source);
-  return page.evaluate(async () => {
+  return page.evaluate(async (withMinor) => {
     const { axe } = globalThis as unknown as { axe: typeof import('axe-core') };
     const { violations } = await axe.run();
     return violations
-      .filter(({ impact }) => impact === 'serious' || impact === 'critical')
+      .filter(({ impact }) => withMinor || impact === 'serious' || impact === 'critical')
       .map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join('\n')}`);
-  });
+  }, withMinor);
 }

@@ -185,6 +185,27 @@ it('edit accepts keys that cannot be the name of a file', async () => {
   }
 });
 
+it('edit warns before it saves a record with indexes, and asks at a terminal', async () => {
+  const { etcd, url } = await start();
+  await etcd.put('users/by-email/=ann !', 'u1');
+  const edit = async (key: string, text: string, options = {}, ...flags: string[]) => {
+    const environment = { EDITOR: `printf ${text} >` };
+    const { errors } = await runHere(['edit', key, '--endpoints', url, ...flags], {
+      environment,
+      ...options,
+    });
+    return [await etcd.get(key), errors];
+  };
+  const warned = (then: string) =>
+    expect.stringMatching(new RegExp(`\\(email\\).*#repair-indexes-with-reindex.*${then}`, 's'));
+  const [no, yes] = ['n\n', 'y\n'].map((input) => ({ isTTY: true, input }));
+  expect(await edit('users/id/u1', 'a')).toEqual(['a', warned('saved at')]);
+  expect(await edit('users/id/u1', 'b', no)).toEqual(['a', warned('the edited value is in')]);
+  expect(await edit('users/id/u1', 'c', yes)).toEqual(['c', warned('saved at')]);
+  expect(await edit('users/id/u1', 'd', no, '--yes')).toEqual(['d', warned('saved at')]);
+  expect(await edit('notes/id/n1', 'e', no)).toEqual(['e', expect.not.stringContaining('index')]);
+});
+
 it('auth enable gives the user root its role, as etcdctl does', async () => {
   const { run } = await start();
   expect((await run('auth enable')).code).not.toBe(0);

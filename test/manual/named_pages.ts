@@ -6,6 +6,7 @@
 export const NAMED_PAGES: Readonly<Record<string, readonly string[]>> = {
   'guide/frameworks.md': ['#frameworks'],
   'guide/move-from-kv.md': ['#move-from-workers-kv'],
+  'guide/records.md': ['#repair-indexes-with-reindex'],
   'guide/testing.md': ['#testing'],
   'internals/emulation.md': ['#rules-of-the-platform'],
   'operation/authentication.md': ['#service-bindings'],

@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import type { ReadHistory } from '../../browse/history_page.ts';
-import { type ListedChange, listed } from './listed_change.ts';
+import { type ListedChange, listOf } from './listed_change.ts';
 
 /** Changes beyond the selected one and the visible ones that are read ahead. */
 const AHEAD = 50;
@@ -138,7 +138,7 @@ export class ChangeLog {
     const maxRevision = Math.min(this.#revision, now);
     const page = await read({ minRevision: 0, maxRevision }, signal);
     if (signal.aborted) return;
-    this.changes.splice(0, this.changes.length, ...page.changes.map(listed));
+    this.changes.splice(0, this.changes.length, ...listOf(page.changes));
     this.shift = 0;
     this.#newest = maxRevision;
     this.#older = page.nextRevision;
@@ -150,7 +150,7 @@ export class ChangeLog {
   async #readOlder(read: ReadHistory, signal: AbortSignal): Promise<void> {
     const page = await read({ minRevision: 0, maxRevision: this.#older }, signal);
     if (signal.aborted) return;
-    this.changes.push(...page.changes.map(listed));
+    this.changes.push(...listOf(page.changes));
     this.#older = page.nextRevision;
     this.compactRevision = page.compactRevision;
     this.#dropNewest();
@@ -169,7 +169,7 @@ export class ChangeLog {
       }
       const page = await read({ minRevision, maxRevision: next }, signal);
       if (signal.aborted) return;
-      found.push(...page.changes.map(listed));
+      found.push(...listOf(page.changes));
       next = page.nextRevision;
     }
     this.changes.unshift(...found);

@@ -1,3 +1,4 @@
+import { indexKeyOf } from '../../browse/collections/layout.ts';
 import { expiryOf } from '../../browse/history_page.ts';
 import type { messages } from '../../client/index.ts';
 import { EMPTY_BYTES, equalBytes, ownBytes } from '../../shared/lib/bytes.ts';
@@ -53,7 +54,13 @@ export function differenceOf(
   };
 }
 
-export function listed(change: messages.KeyChange): ListedChange {
+/** Newest first. Within a revision the index keys come last, so that a record is what opens. */
+export function listOf(changes: readonly messages.KeyChange[]): ListedChange[] {
+  const rank = ({ key }: ListedChange) => Number(indexKeyOf(key) !== null);
+  return changes.map(listed).sort((a, b) => b.revision - a.revision || rank(a) - rank(b));
+}
+
+function listed(change: messages.KeyChange): ListedChange {
   const { type, kv, prevKv, timeMs, user } = change;
   const { key = EMPTY_BYTES, value = EMPTY_BYTES, modRevision = 0 } = kv ?? {};
   const after = type === 'PUT' ? value : null;

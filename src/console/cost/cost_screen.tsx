@@ -93,7 +93,7 @@ function NamedShare({ named: { count, monthSoFar, lacking } }: { readonly named:
   return (
     <p class="muted">
       {count > 0 &&
-        `The sums include ${counted(count, 'named cluster')}, with ${dollars(monthSoFar)} so far. The details below are those of the main cluster. `}
+        `The sums include ${counted(count, 'named cluster')}, with ${dollars(monthSoFar)} so far. The details below are those of the default cluster. `}
       {lacking !== null && `The sums lack named clusters: ${lacking}.`}
     </p>
   );

@@ -3,7 +3,7 @@ import { type NamedCost, namedCost } from '../../browse/named_cost.ts';
 import type { Etcd } from '../../client/index.ts';
 import { clusterName, FIRST_READ_MS, identity, serverUrl } from '../connection.ts';
 
-/** The cost of this cluster, and for the main cluster that of the named ones. */
+/** The cost of this cluster, and for the default cluster that of the named ones. */
 export async function costsOf(
   etcd: Etcd,
   signal: AbortSignal,

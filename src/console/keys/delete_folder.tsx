@@ -1,3 +1,4 @@
+import { useEffect } from 'preact/hooks';
 import { keysWith } from '../../browse/keys.ts';
 import { Recovery } from '../changes/plan.ts';
 import { client, problemOf } from '../connection.ts';
@@ -14,7 +15,12 @@ interface Props {
 }
 
 /** Says what would be deleted, and afterwards offers to bring it back. */
-export function DeleteFolder({ folder: { prefix, keyCount, attributeKeys }, close }: Props) {
+export function DeleteFolder({ folder, close }: Props) {
+  void folder.version.value;
+  const { prefix, keyCount, attributeKeys } = folder;
+  useEffect(() => {
+    if (keyCount === null) folder.readMore();
+  }, []);
   const isAll = prefix.length === 0;
   const keys = keysWith(prefix);
   return (

@@ -122,3 +122,16 @@ it("lists and counts an adapter's key once", async () => {
   await folder.follow(store.etcd, signal);
   expect([namesIn(folder), folder.keyCount]).toEqual(['a/4 a/b/ a/d/', 3]);
 });
+
+it('lists and counts all of a large folder only on request', async () => {
+  const store = new Store();
+  store.put(...Array.from({ length: 1_500 }, (_, i) => `a/${i}`));
+  const folder = new Folder(utf8('a/'));
+  await folder.follow(store.etcd, signal);
+  expect([folder.entries.length, folder.keyCount]).toEqual([1_000, null]);
+  expect(store.requests).not.toContain('count');
+  store.delete('a/0');
+  folder.readMore();
+  await folder.follow(store.etcd, signal);
+  expect([folder.entries.length, folder.keyCount]).toEqual([1_499, 1_499]);
+});

@@ -2,12 +2,13 @@ import { signal } from '@preact/signals';
 import { type Entry, entries, keyBehind, SLASH } from '../../browse/folders.ts';
 import { keysAt, keysWith, keyValueOf } from '../../browse/keys.ts';
 import { type Etcd, EtcdWatchCompactedError, type WatchEvent } from '../../client/index.ts';
+import { consoleLimits } from '../../shared/config/console.ts';
 import { compareBytes, EMPTY_BYTES, mapKey } from '../../shared/lib/bytes.ts';
 import { isPartOfRecord } from '../../shared/records/record.ts';
 import { noteHeader, problemOf } from '../connection.ts';
 import { keepPreview } from './preview.tsx';
 
-/** A folder with more entries is read on only when the user asks for it: each key read costs. */
+/** How many further entries are read when the user asks for more. */
 const READ_AT_ONCE = 200_000;
 /** Only the names of all keys show which of them are attributes. More would take too long. */
 const SORTED_OUT_MAX = 200_000;
@@ -34,7 +35,9 @@ export class Folder {
   /** The revision at which the keys were counted. */
   #countedAt = 0;
   #storedCount: number | null = null;
-  #entriesMax = READ_AT_ONCE;
+  #entriesMax: number = consoleLimits.folderKeys;
+  /** Whether the user has asked for more than the first keys. */
+  #countsAll = false;
 
   constructor(prefix: Uint8Array) {
     this.prefix = prefix;
@@ -62,9 +65,11 @@ export class Folder {
     }
   }
 
-  /** Reads as many entries again. */
+  /** Counts all keys, and reads further entries. */
   readMore(): void {
     this.#entriesMax = this.entries.length + READ_AT_ONCE;
+    this.#countsAll = true;
+    this.isComplete = false;
     this.isCut = false;
     this.retry();
   }
@@ -89,8 +94,7 @@ export class Folder {
 
   async #read(etcd: Etcd, signal: AbortSignal): Promise<void> {
     const { prefix } = this;
-    const request = { ...keysWith(prefix), countOnly: true };
-    const { count, header } = await etcd.call('/v3/kv/range', request, { signal });
+    const { count, header } = await this.#count(etcd, signal);
     this.#storedCount = count;
     this.attributeKeys.clear();
     this.#countedAt = header?.revision ?? 0;
@@ -111,13 +115,22 @@ export class Folder {
       this.#show();
       shownMs = performance.now();
     }
-    if (mayHaveAttributes && count <= SORTED_OUT_MAX) {
+    if (mayHaveAttributes && count !== null && count <= SORTED_OUT_MAX) {
       this.#show();
       await this.#findAttributeKeys(etcd, signal);
       if (signal.aborted) return;
     }
     this.isComplete = true;
     this.#show();
+  }
+
+  /** A count reads a row for each key, so a large folder has none until the user asks. */
+  async #count(etcd: Etcd, signal: AbortSignal) {
+    const keys = keysWith(this.prefix);
+    if (this.#countsAll) return etcd.call('/v3/kv/range', { ...keys, countOnly: true }, { signal });
+    const first = { ...keys, limit: consoleLimits.folderKeys, keysOnly: true, withoutCount: true };
+    const { kvs, more, header } = await etcd.call('/v3/kv/range', first, { signal });
+    return { count: more ? null : kvs.length, header };
   }
 
   /** Attributes follow their key. Without it, they count and show like any key. */

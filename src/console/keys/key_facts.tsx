@@ -1,10 +1,11 @@
+import { indexKeyOf, recordKeyIn } from '../../browse/collections/layout.ts';
 import type { messages } from '../../client/index.ts';
 import { deadlineOf, type KeyRecord } from '../../shared/records/record.ts';
 import { linkTo } from '../route.ts';
 import { ChangeTime } from '../ui/change_time.tsx';
 import { Fact } from '../ui/fact.tsx';
 import { duration, TimeLeft } from '../ui/lease_time.tsx';
-import { number, size } from '../ui/text.tsx';
+import { Bytes, number, size } from '../ui/text.tsx';
 import { useData } from '../ui/use_data.ts';
 import { useNow } from '../ui/use_now.ts';
 
@@ -21,6 +22,7 @@ export function KeyFacts({ kv, described }: Props) {
   const metadata = described?.metadata?.json;
   return (
     <dl class="facts">
+      <IndexFacts kv={kv} />
       <Fact name="Size">{size(value.length)}</Fact>
       <Fact name="Changed">
         revision {number(modRevision)}
@@ -40,6 +42,27 @@ export function KeyFacts({ kv, described }: Props) {
         </Fact>
       )}
     </dl>
+  );
+}
+
+/** The record of an index key, and the key's own name, which commands need. */
+function IndexFacts({ kv }: Pick<Props, 'kv'>) {
+  const entry = indexKeyOf(kv.key);
+  if (entry === null) return null;
+  const key = recordKeyIn(entry.collection, kv.value);
+  return (
+    <>
+      <Fact name="Record">
+        <a class="metadata" href={linkTo('keys', { key })}>
+          <Bytes bytes={key} />
+        </a>
+      </Fact>
+      <Fact name="Stored as">
+        <code class="metadata">
+          <Bytes bytes={kv.key} />
+        </code>
+      </Fact>
+    </>
   );
 }
 

@@ -16,14 +16,15 @@ import { FolderTools } from './folder_tools.tsx';
 import { KeyPane } from './key_pane.tsx';
 
 const SearchResults = lazy(async () => (await import('./search_results.tsx')).SearchResults);
+const TablePane = lazy(async () => (await import('../table/table_pane.tsx')).TablePane);
 
-/** Folders and keys on the left, the selected key on the right; on a phone, one of the two. */
+/** Folders and keys on the left. On the right is the selected key, or else the folder's table. */
 export function Keys() {
   const { key, prefix = folderOf(key ?? EMPTY_BYTES) } = route.value.params;
   const folder = useFolder(prefix);
   const search = textParam('search') ?? '';
   return (
-    <div class={key === undefined ? 'keys' : 'keys with-key'}>
+    <div class={key !== undefined ? 'keys with-key' : search ? 'keys' : 'keys with-table'}>
       <section class="folder" aria-label="Folder">
         <div class="folder-head">
           <Breadcrumb prefix={prefix} />
@@ -41,12 +42,8 @@ export function Keys() {
           />
         )}
       </section>
+      <TablePane prefix={prefix} isHidden={key !== undefined} />
       {key !== undefined && <KeyPane key={mapKey(key)} name={key} />}
-      {key === undefined && (
-        <section class="key-pane nothing">
-          <Empty icon={FolderOpen} title="Choose a key to see its value" />
-        </section>
-      )}
     </div>
   );
 }
@@ -79,7 +76,7 @@ function SearchField({ text, prefix }: SearchFieldProps) {
         <input
           ref={input}
           type="search"
-          placeholder="Search names and values below"
+          placeholder="Search names, values"
           aria-label="Search names and values below"
           onInput={({ currentTarget }) => currentTarget.value === '' && search('')}
         />
@@ -121,9 +118,9 @@ function FolderContent({ folder, selected }: ContentProps) {
         {entries.length === 0 ? 'Reading…' : counted(entries.length, 'entry', 'entries')}
         {entries.length > 0 && !isComplete && ' read'}
         {keyCount !== null && `, ${counted(keyCount, 'key')} in all`}{' '}
-        {isCut && (
+        {(isCut || (isComplete && keyCount === null)) && (
           <button type="button" class="link" onClick={() => folder.readMore()}>
-            Read more
+            {isCut ? 'Read more' : 'Count all keys'}
           </button>
         )}
       </p>

@@ -1,4 +1,5 @@
 import { useMemo, useRef, useState } from 'preact/hooks';
+import { indexWarning } from '../../browse/collections/indexes.ts';
 import { readRecord } from '../../browse/records.ts';
 import type { messages } from '../../client/index.ts';
 import { textOf, utf8 } from '../../shared/lib/bytes.ts';
@@ -8,9 +9,12 @@ import type { TextEditor } from '../editor/editor.ts';
 import { TextPane } from '../editor/text_pane.tsx';
 import { brokenJson, indentJson, jsonFault } from '../ui/format.ts';
 import { notify } from '../ui/notices.tsx';
+import { Problem } from '../ui/screen.tsx';
 import { number } from '../ui/text.tsx';
+import { useData } from '../ui/use_data.ts';
 import { writeProblemOf, writeWithUndo } from '../write_with_undo.ts';
 import { draftOf, keepDraft } from './drafts.ts';
+import { IndexWarning } from './index_warning.tsx';
 
 interface Props {
   readonly name: Uint8Array;
@@ -19,11 +23,25 @@ interface Props {
   readonly close: () => void;
 }
 
+/** The editor waits for the warning about indexes, so that nothing is saved ahead of it. */
+export function ValueEditor(props: Props) {
+  const { value, problem, reload } = useData(async (etcd) => ({
+    warning: await indexWarning(etcd, props.name),
+  }));
+  if (value === null) return problem === null ? null : <Problem text={problem} retry={reload} />;
+  return (
+    <>
+      {value.warning !== null && <IndexWarning text={value.warning} />}
+      <Editor {...props} />
+    </>
+  );
+}
+
 /**
  * Edits a value. It is saved only if the key is still as the user saw it. Otherwise the user sees
  * both versions, and saves one that takes account of both.
  */
-export function ValueEditor(props: Props) {
+function Editor(props: Props) {
   const editing = useEditing(props);
   const { base, text, isComparing, isBusy, changed, ready, save, compare } = editing;
   const { current } = props;

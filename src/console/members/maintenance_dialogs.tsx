@@ -1,9 +1,10 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { messages } from '../../client/index.ts';
+import { sizeText } from '../../shared/lib/size_text.ts';
 import { lastHeader } from '../connection.ts';
 import { ActionDialog } from '../ui/action_dialog.tsx';
 import { download } from '../ui/download.ts';
-import { number, size } from '../ui/text.tsx';
+import { number } from '../ui/text.tsx';
 
 interface Props {
   readonly close: () => void;
@@ -56,7 +57,7 @@ export function Snapshot({ close }: Props) {
         }
         const revision = lastHeader.value?.revision ?? 0;
         download(`edgetcd-r${revision}.db`, new Blob(parts));
-        return `Snapshot of ${size(length)} downloaded`;
+        return `Snapshot of ${sizeText(length)} downloaded`;
       }}
       close={close}
     >
@@ -64,7 +65,7 @@ export function Snapshot({ close }: Props) {
         The file has everything: all keys with their values, leases and users. Keep it as safe as
         the cluster. <code>npm run restore</code> makes a cluster from it.
       </p>
-      {bytes !== null && <p role="status">{size(bytes)} read…</p>}
+      {bytes !== null && <p role="status">{sizeText(bytes)} read…</p>}
     </ActionDialog>
   );
 }

@@ -1,8 +1,9 @@
 import { Pencil } from 'lucide-preact';
 import { useState } from 'preact/hooks';
+import { sizeText } from '../../shared/lib/size_text.ts';
 import { isEditing } from '../connection.ts';
 import { Fact } from '../ui/fact.tsx';
-import { counted, size, Text } from '../ui/text.tsx';
+import { counted, Text } from '../ui/text.tsx';
 import { type ClusterView, type MemberView, titleOf } from './cluster_view.ts';
 import { MoveLeader, Promote, Remove, Update } from './member_dialogs.tsx';
 
@@ -33,8 +34,8 @@ export function MemberCard(props: Props) {
         {typeof status === 'object' && status !== null && (
           <>
             <Fact name="Log">{lagText(member.lag)}</Fact>
-            <Fact name="Database">{size(status.dbSize)}</Fact>
-            <Fact name="In use">{size(status.dbSizeInUse)}</Fact>
+            <Fact name="Database">{sizeText(status.dbSize)}</Fact>
+            <Fact name="In use">{sizeText(status.dbSizeInUse)}</Fact>
             <Fact name="Version">
               <Text text={status.version} />
             </Fact>

@@ -1,5 +1,6 @@
+import { sizeText } from '../../shared/lib/size_text.ts';
 import { Fact } from '../ui/fact.tsx';
-import { number, size, Text } from '../ui/text.tsx';
+import { number, Text } from '../ui/text.tsx';
 import { type ClusterView, titleOf } from './cluster_view.ts';
 
 /** The cluster as a whole: its leader, and how much of its quota the fullest member uses. */
@@ -18,7 +19,7 @@ export function Overview({ cluster }: { readonly cluster: ClusterView }) {
         <Fact name="Revision">{number(header?.revision ?? 0)}</Fact>
         {quota > 0 && (
           <Fact name="Quota">
-            {size(used)} of {size(quota)} used
+            {sizeText(used)} of {sizeText(quota)} used
           </Fact>
         )}
         {cluster.backups?.isHealthy && <Fact name="Backups">{cluster.backups.text}</Fact>}

@@ -4,16 +4,28 @@ import { concatBytes, utf8 } from '../../shared/lib/bytes.ts';
 import { attributeKeyIn } from '../../shared/records/second_key.ts';
 import { partsOf } from './key_parts.ts';
 
-const notesOf = (key: string, from?: number) =>
-  partsOf(utf8(key), from).flatMap(({ note }) => note ?? []);
+const valuesOf = (key: string, from?: number) =>
+  partsOf(utf8(key), from).flatMap(({ value }) => value ?? []);
 
-it('tells each number of an index, and keeps all bytes', () => {
-  const numbers = [25, -9.99, 0, 1e21, -Infinity, Number.MIN_VALUE];
-  const key = indexKey('orders', 'total', ['é', ...numbers]);
-  expect(notesOf(key)).toEqual(numbers.map(String));
+it('tells each value of an index, and keeps all bytes', () => {
+  const texts = [
+    'é',
+    'read later',
+    '',
+    ' ',
+    'a !/b',
+    'a !20',
+    'https://a/by-b/?true',
+    '\0\n',
+    '25',
+  ];
+  const values = [...texts, true, false, 25, -9.99, 0, 1e21, -Infinity, Number.MIN_VALUE];
+  const key = indexKey('é/by-hand/orders', 'total', values);
+  expect(valuesOf(key)).toEqual(values);
+  expect(valuesOf(`${key}/ann/o1`)).toEqual(values);
   expect(concatBytes(partsOf(utf8(key)).map(({ bytes }) => bytes))).toEqual(utf8(key));
-  expect(notesOf(key, utf8(key).length - 17)).toEqual(['5e-324']);
-  expect(notesOf('orders/id/#c039000000000000')).toEqual([]);
+  expect(valuesOf(key, utf8(key).length - 17)).toEqual([5e-324]);
+  expect(valuesOf('orders/id/#c039000000000000')).toEqual([]);
 });
 
 it('names the key of metadata and of a mark, and leaves other bytes alone', () => {

@@ -1,36 +1,30 @@
 /** Explains the keys of the adapters and of `edgetcd/records`, going by their names. */
-import { INDEX_KEY_BYTES_MAX } from '../../shared/config/records.ts';
+import { type IndexPart, indexKeyOf } from '../../browse/collections/layout.ts';
 import { concatBytes, textOrNull, utf8 } from '../../shared/lib/bytes.ts';
 import { NOT_TEXT, ownerOf } from '../../shared/records/second_key.ts';
 
 /** A piece of a key, and what to say in front of it. */
 export interface KeyPart {
   readonly note?: string;
+  /** What the bytes encode, if they are a part of an index key. */
+  readonly value?: IndexPart['value'];
   readonly bytes: Uint8Array;
 }
-
-/** A number in an index: see docs/reference/records.md. */
-const NUMBER = /(?<=\/by-[\w.-]+\/(?:.*\/)?)#[\da-f]{16}(?=\/|$)/gs;
 
 /** @param from the bytes before it are a folder that the page shows elsewhere */
 export function partsOf(key: Uint8Array, from = 0): KeyPart[] {
   const text = textOrNull(key);
   if (text === null) return [besideAKey(key.subarray(from))];
   const parts: KeyPart[] = [];
-  let [start, noted] = [from, {}];
-  for (const { 0: digits, index } of text.slice(0, INDEX_KEY_BYTES_MAX).matchAll(NUMBER)) {
-    const at = utf8(text.slice(0, index)).length;
-    if (at < from) continue;
-    parts.push({ ...noted, bytes: key.subarray(start, at) });
-    [start, noted] = [at, { note: String(numberOf(digits)) }];
+  const bytesBefore = (at: number) => Math.max(from, utf8(text.slice(0, at)).length);
+  let done = from;
+  for (const { value, start, end } of indexKeyOf(key)?.parts ?? []) {
+    const [first, behind] = [bytesBefore(start), bytesBefore(end)];
+    if (behind === from) continue;
+    parts.push({ bytes: key.subarray(done, first) }, { value, bytes: key.subarray(first, behind) });
+    done = behind;
   }
-  return [...parts, { ...noted, bytes: key.subarray(start) }];
-}
-
-function numberOf(part: string): number | undefined {
-  const bits = BigInt(`0x${part.slice(1)}`);
-  const double = bits ^ (bits < 2n ** 63n ? 2n ** 64n - 1n : 2n ** 63n);
-  return new Float64Array(BigUint64Array.of(double).buffer)[0];
+  return [...parts, { bytes: key.subarray(done) }];
 }
 
 /** Metadata has the byte 0xff before the name of its key, and the mark of a move has it twice. */

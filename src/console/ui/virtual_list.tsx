@@ -132,7 +132,8 @@ function showRow(list: HTMLDivElement, index: number, rowHeight: number): void {
   else if (bottom > list.scrollTop + list.clientHeight) list.scrollTop = bottom - list.clientHeight;
 }
 
-function rowFor(key: string, active: number, count: number, page: number): number | null {
+/** The row to which a pressed key moves; null for any other key. */
+export function rowFor(key: string, active: number, count: number, page: number): number | null {
   const steps: Readonly<Record<string, number>> = {
     ArrowDown: active + 1,
     ArrowUp: active - 1,

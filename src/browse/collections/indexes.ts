@@ -1,0 +1,68 @@
+/** Only an app has the definitions of its collections. Tools learn their indexes from the keys. */
+import { Code, type Etcd } from '../../client/index.ts';
+import { endOfPrefix } from '../../client/key_space.ts';
+import { consoleLimits } from '../../shared/config/console.ts';
+import { INDEXES_MAX } from '../../shared/config/records.ts';
+import { textOrNull, utf8 } from '../../shared/lib/bytes.ts';
+import { SLASH } from '../folders.ts';
+import { type KeyRange, keyAfter, keysWith } from '../keys.ts';
+import { hasCode } from '../records.ts';
+import { indexKeyOf } from './layout.ts';
+
+export interface Collection {
+  /** Such as `tenant/users/`. */
+  readonly folder: string;
+  /** null: the user may not read them. */
+  readonly indexes: readonly string[] | null;
+}
+
+/** undefined: there is no key. null: the user may not read the range. */
+export async function firstKey(etcd: Etcd, keys: KeyRange): Promise<Uint8Array | null | undefined> {
+  const request = { ...keys, limit: 1, keysOnly: true, withoutCount: true };
+  try {
+    return (await etcd.call('/v3/kv/range', request)).kvs[0]?.key;
+  } catch (error) {
+    if (hasCode(error, Code.permissionDenied)) return null;
+    throw error;
+  }
+}
+
+/** Reads one key of each index. */
+export async function collectionAt(etcd: Etcd, folder: string): Promise<Collection> {
+  const all = keysWith(utf8(`${folder}by-`));
+  const indexes: string[] = [];
+  for (let [key, tries] = [all.key, 0]; tries < INDEXES_MAX; tries++) {
+    const first = await firstKey(etcd, { ...all, key });
+    if (first === null) return { folder, indexes: null };
+    if (first === undefined) break;
+    const entry = indexKeyOf(first);
+    if (entry?.collection === folder) indexes.push(entry.index);
+    const slash = first.indexOf(SLASH, all.key.length);
+    key = slash < 0 ? keyAfter(first) : endOfPrefix(first.subarray(0, slash + 1));
+  }
+  return { folder, indexes };
+}
+
+/** The collection in whose folder `id/` a key lies. A namespace or an id may contain `/id/` too. */
+export async function collectionOf(etcd: Etcd, key: Uint8Array): Promise<Collection | null> {
+  const text = textOrNull(key) ?? '';
+  const places = [...text.matchAll(/(?<=[\w.-]\/)id\//g)].slice(0, consoleLimits.nestingMax);
+  const all = await Promise.all(
+    places.map(({ index }) => collectionAt(etcd, text.slice(0, index))),
+  );
+  return all.findLast(({ indexes }) => indexes?.length) ?? all.at(-1) ?? null;
+}
+
+export const REINDEX_GUIDE =
+  'node_modules/edgetcd/docs/guide/records.md#repair-indexes-with-reindex';
+
+/** What a user must know before an edit of this key is saved; null unless it may have indexes. */
+export async function indexWarning(etcd: Etcd, key: Uint8Array): Promise<string | null> {
+  const { indexes = [] } = (await collectionOf(etcd, key)) ?? {};
+  if (indexes?.length === 0) return null;
+  const names = indexes?.join(', ') ?? 'if it has any: you may not read them';
+  return (
+    `Saving does not update the indexes of this record (${names}). If you change an indexed ` +
+    'field, your app cannot find the record by that field until the app runs reindex.'
+  );
+}
