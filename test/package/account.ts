@@ -1,13 +1,13 @@
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { Miniflare } from 'miniflare';
-import { parse } from 'smol-toml';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 import { assert, must } from '../../src/shared/lib/assert.ts';
+import { parseConfiguration } from '../../src/shared/wrangler/read_file.ts';
 import { launchMiniflare, redeploy } from '../support/miniflare.ts';
 
 interface Configuration {
@@ -15,17 +15,18 @@ interface Configuration {
   readonly compatibility_flags: string[];
   readonly vars: Record<string, string>;
   readonly r2_buckets?: { binding: string; bucket_name: string }[];
+  readonly env?: Record<string, Configuration>;
 }
 
 interface Version {
   readonly script: string;
-  readonly toml: string;
+  readonly configuration: Configuration;
   readonly secrets: Readonly<Record<string, string>>;
 }
 
 /**
  * A stand-in for a Cloudflare account with one Worker, under Miniflare. A deploy takes what
- * wrangler has built, and the project's wrangler.toml. Buckets and objects outlast it. As on
+ * wrangler has built, and the project's wrangler file. Buckets and objects outlast it. As on
  * Cloudflare, secrets are part of a version, and a busy member keeps its version unless the deploy
  * is immediate. Miniflare restarts all objects, so the account only notes which secrets stay alive.
  */
@@ -35,6 +36,7 @@ export class Account {
   readonly lingering = new Set<string>();
   readonly #project: string;
   readonly #port: number;
+  readonly #environment: string;
   readonly #buckets = new Set<string>();
   readonly #server: Server;
   /** In the order of their deployments; a rollback repeats an earlier one. */
@@ -43,14 +45,16 @@ export class Account {
   #deletions = 0;
   #miniflare: Miniflare | null = null;
 
-  constructor(project: string, port: number) {
+  /** @param environment of wrangler, which the commands must name; empty for the top level */
+  constructor(project: string, port: number, environment = '') {
+    this.#environment = environment;
     this.#project = project;
     this.#port = port;
     this.url = `http://127.0.0.1:${port}`;
     this.#server = createServer(async (request, response) => {
       const words = (request.url ?? '').split('/').slice(1);
       await this.#obey(words, (await text(request)).trim()).then(
-        () => response.end(),
+        () => response.end(words[0] === 'accounts' ? '{"success":true,"result":{}}' : ''),
         (error) => response.writeHead(500).end(`${error}`),
       );
     }).listen(0, '127.0.0.1');
@@ -61,16 +65,19 @@ export class Account {
     if (!this.#server.listening) await once(this.#server, 'listening');
     const { port } = this.#server.address() as AddressInfo;
     const send = `curl --silent --show-error --fail-with-body http://127.0.0.1:${port}`;
+    const api = `CLOUDFLARE_API_BASE_URL=http://127.0.0.1:${port}`;
+    const login = 'CLOUDFLARE_API_TOKEN=none CLOUDFLARE_ACCOUNT_ID=test';
+    const env = this.#environment && ` --env ${this.#environment}`;
     return `${DOCTOR}
     npx() {
       case "$*" in
-        'edgetcd deploy') command npx "$@" --dry-run --outdir built && ${send}/deploy ;;
+        'edgetcd deploy${env}') command npx "$@" --dry-run --outdir built && ${send}/deploy ;;
         'edgetcd deploy --durable-objects-code-update-mode immediate')
           command npx "$@" --dry-run --outdir built && ${send}/deploy/immediate ;;
-        'edgetcd wrangler secret put '*) ${send}/secret/$5 --data-binary @- ;;
-        'edgetcd wrangler r2 bucket create '*) ${send}/bucket/$6 ;;
+        'edgetcd wrangler secret put '*'${env}') ${send}/secret/$5 --data-binary @- ;;
+        'edgetcd wrangler r2 bucket create '*) ${api} ${login} command npx "$@" ;;
         'edgetcd wrangler rollback') ${send}/rollback ;;
-        'edgetcd wrangler '*) echo "the account does not know: $*"; return 1 ;;
+        'edgetcd wrangler '* | 'edgetcd deploy'*) echo "the account does not know: $*"; return 1 ;;
         'edgetcd doctor') doctor ;;
         '--no-install '*) command npx "$@" ;;
         *) "node_modules/.bin/$1" "\${@:2}" ;;
@@ -86,7 +93,7 @@ export class Account {
   /** @param added further secrets, or variables of a test */
   deploy(script: string, added: Version['secrets'] = {}): Promise<void> {
     const secrets = { ...this.#newest?.secrets, ...added };
-    this.#newest = { script, toml: this.#file('wrangler.toml'), secrets };
+    this.#newest = { script, configuration: this.#configuration(), secrets };
     return this.#run(this.#newest);
   }
 
@@ -106,7 +113,7 @@ export class Account {
   }
 
   async #obey([command, name = '']: string[], input: string): Promise<void> {
-    if (command === 'bucket') return void this.#buckets.add(name);
+    if (command === 'accounts') return void this.#buckets.add(JSON.parse(input).name);
     if (command === 'rollback') return this.#run(must(this.#deployed.at(-2), 'an earlier version'));
     if (command === 'deploy') {
       await this.deploy(await bundleWorker(join(this.#project, 'built/index.js')));
@@ -119,12 +126,12 @@ export class Account {
   }
 
   async #run(version: Version): Promise<void> {
-    const { script, toml, secrets } = version;
+    const { script, configuration, secrets } = version;
     for (const [name, value] of Object.entries(this.#deployed.at(-1)?.secrets ?? {})) {
       if (secrets[name] !== value) this.lingering.add(value);
     }
     this.#deployed.push(version);
-    const { vars, r2_buckets: buckets = [], ...own } = parse(toml) as unknown as Configuration;
+    const { vars, r2_buckets: buckets = [], ...own } = configuration;
     assert(
       buckets.every((each) => this.#buckets.has(each.bucket_name)),
       'the buckets exist',
@@ -139,7 +146,7 @@ export class Account {
       bindings: { ...vars, ...OF_THE_TEST, ...secrets },
       durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true, unsafeUniqueKey } },
       r2Buckets: Object.fromEntries(buckets.map((each) => [each.binding, each.bucket_name])),
-      resourcePersistencePath: join(this.#project, '..', 'account'),
+      resourcePersistencePath: join(this.#project, '..', `account${this.#environment}`),
       host: '127.0.0.1',
       port: this.#port,
       // The symptoms are errors.
@@ -150,8 +157,12 @@ export class Account {
     await this.#miniflare.ready;
   }
 
-  #file(path: string): string {
-    return readFileSync(join(this.#project, path), 'utf8');
+  #configuration(): Configuration {
+    const paths = ['wrangler.jsonc', 'wrangler.toml'].map((name) => join(this.#project, name));
+    const path = must(paths.find(existsSync), 'a wrangler file');
+    const top = parseConfiguration<Configuration>(path, readFileSync(path, 'utf8'));
+    const own = top.env?.[this.#environment];
+    return own ? { ...top, vars: own.vars, r2_buckets: own.r2_buckets ?? [] } : top;
   }
 }
 

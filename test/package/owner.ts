@@ -34,7 +34,9 @@ export class Owner {
     const { file, prints, streams, fails, 'not run': reason } = directives;
     if (file !== undefined) writeFileSync(join(this.project, file), code);
     if (language !== 'sh' || reason !== undefined) return '';
-    const script = code.replaceAll('https://my-worker.example.workers.dev', this.account.url);
+    const script = code
+      .replace(/https:\/\/my-worker[\w-]*\.example\.workers\.dev/g, this.account.url)
+      .replaceAll('~/', `${join(this.project, '..')}/`);
     const { output, status } = await this.#shell(script, variables, streams);
     expect(output, code).toContain(prints ?? streams ?? fails ?? '');
     if (streams === undefined) expect(status === 0, code + output).toBe(fails === undefined);

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { must } from '../../src/shared/lib/assert.ts';
 import { get, put } from '../e2e/client.ts';
 import { eventually, freeFirstPort, StartedProgram } from '../e2e/cluster.ts';
@@ -23,6 +23,7 @@ import { Account } from './account.ts';
 import { BETTER_AUTH, checkBetterAuth } from './better_auth.ts';
 import { checkMoveFromKv, MOVE_TIMEOUT_MS } from './move_from_kv.ts';
 import { Owner } from './owner.ts';
+import { followProduction, withJsonc } from './production.ts';
 import { checkRecordsInWorkers, checkRecordsOnEtcd } from './records.ts';
 import { SYMPTOMS } from './symptoms.ts';
 
@@ -365,16 +366,25 @@ describe("the quick start's user", () => {
   it('goes to production as written, and upgrades the package', async () => {
     const [, id = ''] = /\+(\w{8})$/m.exec(await owner.run('npx edgetcd version')) ?? [];
     const next = publishNextBuild(id);
-    let output = '';
-    const pages = read('docs/operation/production.md') + read('docs/operation/upgrades.md');
-    for (const block of blocksOf(pages)) {
-      output += await owner.follow(block);
-    }
+    const output = await followProduction(owner, withoutNpm(process.env));
     expect(output).toMatch(
       new RegExp(`members run edgetcd \\S+${id}\\n.*members run edgetcd \\S+${next}\\n`, 's'),
     );
     expect(await owner.visit()).toBe(2);
   }, 900_000);
+
+  it('goes to production with a wrangler.jsonc', {
+    tags: ['nightly'],
+    timeout: 900_000,
+  }, async () => {
+    const copy = withJsonc(project, join(workshop, 'jsonc', 'my-worker'));
+    const account = new Account(copy, await freeFirstPort());
+    onTestFinished(() => account.close());
+    const other = new Owner(copy, account, withoutNpm(process.env));
+    await other.run('npx edgetcd deploy');
+    expect(await other.visit()).toBe(1);
+    await followProduction(other, withoutNpm(process.env));
+  });
 
   const sections = read('docs/operation/recovery.md').split(/^## /m).slice(1);
   const titleOf = (section: string) => section.slice(0, section.indexOf('\n'));
@@ -386,12 +396,14 @@ describe("the quick start's user", () => {
   it.each(sections.map((section) => [titleOf(section), section]))(
     'recovers as written: %s',
     async (title, section) => {
+      const files = readdirSync(project);
       await must(SYMPTOMS[title], 'the test knows the symptom')(owner, async (variables) => {
         let output = '';
         for (const block of blocksOf(section)) output += await owner.follow(block, variables);
         return output;
       });
       expect(readFileSync(join(project, 'src/index.ts'), 'utf8')).toBe(source);
+      expect(readdirSync(project)).toEqual(files);
     },
   );
 });
