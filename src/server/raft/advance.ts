@@ -3,7 +3,7 @@
 import { emitCommitted, maybeLeaveJoint } from './conf_change.ts';
 import { advanceTransfer, transferIfRemoved } from './leader_transfer.ts';
 import { advanceHeldProposals } from './propose.ts';
-import { maybeQuiesce } from './quiescence.ts';
+import { maybeQuiesce, prolongForRead } from './quiescence.ts';
 import { advanceQuorumReads, readWithoutLeader } from './quorum_read.ts';
 import { advanceReads, forwardReads } from './read_index.ts';
 import type { HardState, PersistBatch, SoftState } from './ready.ts';
@@ -57,6 +57,7 @@ function advanceCommit(state: RaftState): void {
 
 function advanceLeader(state: RaftState): void {
   maybeLeaveJoint(state);
+  if (state.pendingReads.length > 0) prolongForRead(state);
   advanceReads(state);
   maybeQuiesce(state);
   transferIfRemoved(state);

@@ -171,6 +171,38 @@ describe('a leader', () => {
     });
   });
 
+  const plainRead = (solo: Solo) =>
+    solo.member.step({ type: 'read', id: solo.network.nowMs, needsNoWake: true });
+
+  test.each([
+    [200, 0],
+    [1_000, 1],
+  ])('after steady writes, reads with pauses of %i ms allow %i sleeps', (pauseMs, sleeps) => {
+    const solo = sleepingLeader();
+    for (let i = 0; i < 10; i++) {
+      solo.member.propose('a');
+      pass(solo, 1_000);
+    }
+    let slept = 0;
+    for (let ms = 0; ms < 2 * QUIESCE_AFTER_MS && slept === 0; ms += pauseMs) {
+      plainRead(solo);
+      slept += pass(solo, pauseMs);
+    }
+    expect(slept).toBe(sleeps);
+  });
+
+  test('does not sleep during a slow read, or in the step that confirms it', () => {
+    const solo = sleepingLeader();
+    plainRead(solo);
+    solo.network.nowMs += BRIEF_MS + 1;
+    solo.member.step({ type: 'tick' });
+    expect(solo.lastOutput.deadlineMs).toBeGreaterThan(solo.network.nowMs);
+    solo.network.nowMs += BRIEF_MS + 1;
+    solo.settle(B, C);
+    expect(solo.status.quiescent).toBe(false);
+    expect(pass(solo, BRIEF_MS)).toBe(1);
+  });
+
   test("stays awake for a stream of a follower's reads", () => {
     const solo = sleepingLeader();
     const sleeps = Array.from({ length: 8 }, (_, id) => {

@@ -17,7 +17,7 @@ import type {
   WakeNotice,
 } from './message.ts';
 import { handleProposeRequest, isForEarlierInstance } from './propose.ts';
-import { handleWakeNotice, prolongForRead, wakeOnMessage } from './quiescence.ts';
+import { handleWakeNotice, wakeOnMessage } from './quiescence.ts';
 import { handleQuorumRead, handleQuorumReadReply } from './quorum_read.ts';
 import { handleReadIndex, handleReadIndexResponse } from './read_index.ts';
 import { handleAppendReply } from './replication.ts';
@@ -119,7 +119,6 @@ function handle(state: RaftState, message: TermMessage): void {
     case 'snapshot':
       return handleInstallSnapshot(state, message);
     case 'read':
-      prolongForRead(state);
       return handleReadIndex(state, message);
     case 'readReply':
       return handleReadIndexResponse(state, message);
