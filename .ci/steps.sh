@@ -96,19 +96,13 @@ start_dev() {
   node --input-type=module - "http://127.0.0.1:$port" <<'END' || status=$?
 const [url] = process.argv.slice(2);
 const call = async (path, body) => {
-  const options = { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(5_000) };
+  const options = { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(30_000) };
   const response = await fetch(url + path, options);
   const text = await response.text();
   if (!response.ok) throw new Error(`${path}: ${response.status} ${text}`);
   return JSON.parse(text);
 };
-// The first put waits until the members have elected a leader.
-for (const deadline = Date.now() + 30_000; ; ) {
-  const failure = await call('/v3/kv/put', { key: 'Y2k=', value: 'eWVz' }).then(() => null, (e) => e);
-  if (failure === null) break;
-  if (Date.now() > deadline) throw failure;
-  await new Promise((resolve) => setTimeout(resolve, 200));
-}
+await call('/v3/kv/put', { key: 'Y2k=', value: 'eWVz' });
 const { kvs } = await call('/v3/kv/range', { key: 'Y2k=' });
 if (kvs?.[0]?.value !== 'eWVz') throw new Error(`the get found ${JSON.stringify(kvs)}`);
 console.log(`a put and a get through ${url}`);

@@ -1,7 +1,5 @@
-import { ANONYMOUS } from '../../../shared/api/call.ts';
-import { Line, type Waiter } from '../../../shared/api/waiting/line.ts';
-import { restartLimits } from '../../../shared/config/restart.ts';
 import type { MemberEnvironment } from '../environment.ts';
+import { HeldRequests, holdMs } from './held_requests.ts';
 import type { Node } from './node.ts';
 import { NO_ROOM } from './snapshot_receiver.ts';
 
@@ -30,15 +28,9 @@ export class Readiness {
   /** The last entry that an earlier instance may have shown to clients; 0 if there was none. */
   readonly #shownIndex: number;
   #isReady = false;
-  #isLate = false;
   #cancelWait = () => {};
   #whenReady: (() => void)[] = [];
-  readonly #held = new Line<Waiter & { done(reason: string | null): void }>({
-    countMax: restartLimits.heldRequestsMax,
-    bytesMax: restartLimits.heldCharsMax,
-    refusal: 'memberOverloaded',
-    order: 'together',
-  });
+  readonly #held = new HeldRequests();
 
   /** Must be created before the node starts. */
   constructor(environment: MemberEnvironment, node: Node) {
@@ -68,10 +60,8 @@ export class Readiness {
    */
   hold(done: (reason: string | null) => void, bytes = 0, isUrgent = false): void {
     if (this.#isReady) return done(null);
-    const reject = () => done(this.#reason);
-    if (this.#isLate) return reject();
-    const arrivedMs = this.#environment.nowMs();
-    this.#held.add({ caller: ANONYMOUS, arrivedMs, bytes, isUrgent, done, reject });
+    const released = () => done(this.#isReady ? null : this.#reason);
+    this.#held.hold(released, this.#environment.nowMs(), bytes, isUrgent);
   }
 
   get #reason(): string {
@@ -95,16 +85,14 @@ export class Readiness {
     const check = () => {
       const hasLeader = this.#node.status.raft.leader !== null;
       if (!hasLeader && this.#isLogCommitted) return this.#readyWhenApplied();
-      this.#isLate = true;
-      this.#release(this.#reason);
+      this.#held.release();
       // A cluster sleeps without a member that has no room, which a timer would keep billed.
       if (!(this.#node.lacksRoom && this.#node.isQuiescent)) this.#waitForLeader();
     };
-    const waitMs = restartLimits.leaderWaitElections * config.electionTimeoutMs;
     this.#cancelWait = this.#environment.setTimer(() => {
       // A member that was removed meanwhile must not keep its object awake.
-      if (this.#node.guard(check) === null) this.#release(this.#reason);
-    }, waitMs);
+      if (this.#node.guard(check) === null) this.#held.release();
+    }, holdMs(config));
   }
 
   #readyWhenApplied(): void {
@@ -126,10 +114,6 @@ export class Readiness {
     this.#isReady = true;
     this.#cancelWait();
     for (const done of this.#whenReady.splice(0)) done();
-    this.#release(null);
-  }
-
-  #release(reason: string | null): void {
-    for (const { done } of this.#held.takeAll()) done(reason);
+    this.#held.release();
   }
 }

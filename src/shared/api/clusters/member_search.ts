@@ -1,3 +1,4 @@
+import { messageOf } from '../../lib/error.ts';
 import type { MemberRpc } from '../call.ts';
 import type { Location } from '../placement/location.ts';
 import { inTime, type SetTimer } from './deployment_record.ts';
@@ -76,7 +77,10 @@ export class MemberSearch {
     // The first request to an object decides where the platform creates it.
     const locationHint = locations.get(name);
     const object = objects.getByName(`${cluster}/${name}`, locationHint ? { locationHint } : {});
-    const reply = await inTime(name, object.cluster({ kind: 'describe' }), this.#setTimer);
+    const asked = object.cluster({ kind: 'describe' }).catch((cause: unknown) => {
+      throw new Error(`${name} does not respond: ${messageOf(cause)}`, { cause });
+    });
+    const reply = await inTime(name, asked, this.#setTimer);
     const { successors, founders, level, ids } = reply?.outcome === 'absent' ? reply : {};
     if (founders === undefined && typeof level !== 'number') {
       this.#replies.set(name, successors ? 'removed' : 'empty');
