@@ -8,7 +8,7 @@ import { copyOf, hasLease, type KeyRecord, sizeOf, type Wanted } from '../shared
 import { RecordReader } from '../shared/records/record_reader.ts';
 import type { Source } from '../shared/records/source.ts';
 import { changesTo } from './changes.ts';
-import { currentRevision, keyAfter, keysWith, keyValueOf } from './keys.ts';
+import { keyAfter, keysWith, keyValueOf, revisionAfterExpiry } from './keys.ts';
 import { hasCode, recordPages, sourceOf } from './records.ts';
 import { BYTES_MAX, KeysChangedError, OPERATIONS_MAX, Writer } from './writer.ts';
 
@@ -108,7 +108,7 @@ export class Mirror {
   async #copyAll(): Promise<number> {
     const { source, prefix } = this.#plan;
     const all = keysWith(prefix);
-    const revision = await this.#repeated(() => currentRevision(source, all));
+    const revision = await this.#repeated(() => revisionAfterExpiry(source, all));
     let { key } = all;
     await this.#repeated(async () => {
       for await (const page of recordPages(

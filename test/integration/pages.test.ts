@@ -1,7 +1,10 @@
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { changedRecords } from '../../src/browse/changes.ts';
+import { currentRevision, keysAt, keysWith, revisionAfterExpiry } from '../../src/browse/keys.ts';
 import { KeyvEdgetcd } from '../../src/client/adapters/keyv.ts';
 import { EtcdKV } from '../../src/client/adapters/kv.ts';
-import type { Namespace } from '../../src/client/index.ts';
+import type { Namespace, Operation } from '../../src/client/index.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { builtModule } from '../support/testing/build.ts';
 
 const { createCluster } = await builtModule();
@@ -92,4 +95,56 @@ it.each<[string, (keys: Namespace) => Promise<unknown>]>([
   const before = await rowsRead();
   await read(keys);
   expect((await rowsRead()) - before).toBeLessThan(400);
+});
+
+describe('pages at the revision of the first page have no expired key', () => {
+  const LASTING = 510;
+  const offers = keysWith(utf8('offers/'));
+
+  /** More overdue keys than one command deletes, behind more lasting keys than a first page has. */
+  async function afterMassExpiry() {
+    const own = await createCluster({ members: 1 });
+    onTestFinished(() => own.close());
+    const etcd = own.client();
+    const fill = async (count: number, put: (i: number) => Operation) => {
+      const puts = Array.from({ length: count }, (_, i) => put(i));
+      while (puts.length > 0)
+        await etcd
+          .txn()
+          .then(...puts.splice(0, 100))
+          .commit();
+      return currentRevision(etcd, offers);
+    };
+    const before = await fill(LASTING, (i) => etcd.put(`offers/a${i}`).value('1'));
+    await fill(600, (i) => etcd.put(`offers/b${i}`).value('1').ttl(60));
+    await own.clock.advance(61_000);
+    return { etcd, binding: own.binding, before };
+  }
+
+  it.each(['?prefix', '?prefix&keys_only&serializable'])('in /v3/keys%s', async (first) => {
+    const { binding } = await afterMassExpiry();
+    let count = 0;
+    for (let query: string | undefined = first; query; ) {
+      const response = await binding.fetch(`http://etcd/v3/keys/offers/${query}`);
+      const page = (await response.json()) as { kvs: unknown[]; next?: string };
+      count += page.kvs.length;
+      query = page.next;
+    }
+    expect(count).toBe(LASTING);
+  });
+
+  it("in the console's search", async () => {
+    const { etcd } = await afterMassExpiry();
+    let count = 0;
+    for await (const _ of keysAt(etcd, offers)) count++;
+    expect(count).toBe(LASTING);
+  });
+
+  it('in the comparison of `diff` and `restore`', async () => {
+    const { etcd, before } = await afterMassExpiry();
+    const now = await revisionAfterExpiry(etcd, offers);
+    const changes: unknown[] = [];
+    for await (const pairs of changedRecords(etcd, offers, [before, now])) changes.push(...pairs);
+    expect(changes).toEqual([]);
+  });
 });

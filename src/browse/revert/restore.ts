@@ -1,6 +1,6 @@
 import type { Etcd } from '../../client/index.ts';
 import { changedRecords } from '../changes.ts';
-import { currentRevision, type Keys } from '../keys.ts';
+import { type Keys, revisionAfterExpiry } from '../keys.ts';
 import { sourceOf } from '../records.ts';
 import { type Plan, Planner, type PlanOptions } from './plan.ts';
 
@@ -12,7 +12,7 @@ export async function planRestore(
   options: PlanOptions,
 ): Promise<Plan> {
   const planner = new Planner(sourceOf(etcd), options);
-  const revision = await currentRevision(etcd, keys);
+  const revision = await revisionAfterExpiry(etcd, keys);
   for await (const pairs of changedRecords(etcd, keys, [past, revision], options.progress)) {
     planner.add(await planner.revert(pairs));
   }
