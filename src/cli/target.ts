@@ -175,9 +175,16 @@ export class Target {
   async token(): Promise<string | null> {
     const tokens = new Tokens(await this.auth());
     if (tokens.current !== undefined) return tokens.current;
-    using etcd = new Etcd({ endpoints: this.urls, fetch: this.fetch, timeoutMs: this.#timeoutMs });
-    return await tokens.ask((user) => etcd.call('/v3/auth/authenticate', user), {
-      deadlineMs: Number.POSITIVE_INFINITY,
+    const logIn = async (endpoints: string[]) => {
+      using etcd = new Etcd({ endpoints, fetch: this.fetch, timeoutMs: this.#timeoutMs });
+      return await tokens.ask((user) => etcd.call('/v3/auth/authenticate', user), {
+        deadlineMs: Number.POSITIVE_INFINITY,
+      });
+    };
+    return logIn(this.urls).catch((error: unknown) => {
+      // A deployment that is not open admits only its own users to a named cluster.
+      const isClosed = this.access.cluster && error instanceof EtcdError && isTokenInvalid(error);
+      return isClosed ? logIn(this.deploymentUrls) : Promise.reject(error);
     });
   }
 

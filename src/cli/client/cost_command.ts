@@ -1,5 +1,6 @@
 import { describeReason, type MemberCost, PLAN_DOLLARS, readCost } from '../../browse/cost.ts';
 import { NAMED_MAX, type NamedCost, namedCost, withNamed } from '../../browse/named_cost.ts';
+import { usageLimits } from '../../shared/config/prices.ts';
 import type { Commands } from '../command.ts';
 import { Failure } from '../failure.ts';
 import type { Task } from '../task.ts';
@@ -107,13 +108,13 @@ function stateOf({ isAwake, reasons, wakesAtMs }: MemberCost): string {
 }
 
 /** @param token the secret of the deployment for its metrics, which counts instead of the login */
-export async function metricsOf(
-  { target, timeoutMs }: Task,
-  token: string | null,
-): Promise<string> {
+export async function metricsOf(task: Task, token: string | null): Promise<string> {
+  const { target } = task;
+  const timeoutMs = metricsTimeoutMs(task);
   const isLoggedIn = (await target.auth()) !== null && token === null;
   // Without a login the client would repeat a refusal until its timeout.
-  if (isLoggedIn || target.access.cluster) return (await target.etcd()).maintenance.metrics();
+  if (isLoggedIn || target.access.cluster)
+    return (await target.etcd()).maintenance.metrics({ timeoutMs });
   const url = `${target.urls[0]}/metrics`;
   const headers = token === null ? {} : { authorization: `Bearer ${token}` };
   const response = await target.fetch(url, { headers, signal: AbortSignal.timeout(timeoutMs) });
@@ -121,4 +122,9 @@ export async function metricsOf(
   const isClosed = response.status === 401 || response.status === 503;
   const advice = isClosed ? ': log in as root, or set EDGETCD_METRICS_TOKEN' : '';
   throw new Failure(`${url} responds with ${response.status}${advice}`);
+}
+
+/** A gateway that has the metrics of one member still waits for the usage of a silent member. */
+export function metricsTimeoutMs({ timeoutMs }: Task): number {
+  return timeoutMs && timeoutMs + usageLimits.replyMs;
 }
