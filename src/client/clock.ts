@@ -24,7 +24,8 @@ export const platformClock: Clock = {
       if (leftMs > 0) wait(leftMs);
       else callback();
     };
-    wait(ms);
+    // Node prints a warning for a negative delay.
+    wait(Math.max(0, ms));
     return () => clearTimeout(timer);
   },
 };
