@@ -6,6 +6,7 @@ import { allowErrors } from '../support/error_logs.ts';
 import { builtModule } from '../support/testing/build.ts';
 import { NamedClusterSite, reliable } from '../support/testing/named_clusters.ts';
 import { releaseOf, Site } from '../support/testing/site.ts';
+import { founded, run } from '../support/testing/stalls.ts';
 
 const { createCluster } = await builtModule();
 const MINUTE_MS = 60_000;
@@ -247,3 +248,17 @@ it('a crash loses at most a minute of the time for which a stream was open', asy
   const text = await cluster.client().maintenance.metrics();
   expect(Number(/^edgetcd_active_seconds_total (\S+)$/m.exec(text)?.[1])).toBeGreaterThan(235);
 });
+
+it.each([1, 3, 5])('occasional reads let %i members sleep again after some writes', (members) =>
+  run({ members }, async (slow) => {
+    const { etcd } = await founded(slow);
+    const repeat = async (count: number, pauseMs: number, call: () => PromiseLike<unknown>) => {
+      for (let i = 0; i < count; i++) await Promise.all([call(), slow.sleep(pauseMs)]);
+    };
+    await repeat(10, 1_000, () => etcd.put('key', 'draft'));
+    await repeat(10, 2_000, () => etcd.get('key'));
+    const before = slow.awakeMs;
+    await repeat(30, 2_000, () => etcd.get('key'));
+    expect((slow.awakeMs - before) / members).toBeLessThan(MINUTE_MS / 10);
+  }),
+);
