@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import type { System } from './system.ts';
 
 /** The kernel's USER_HZ, the same on every architecture that Node runs on. */
@@ -29,4 +29,10 @@ export function cpuSeconds(pid: number | null): number | null {
   } catch {
     return null;
   }
+}
+
+/** The processes that this one has started; only on systems with /proc. */
+export function childPids(): number[] {
+  const path = `/proc/self/task/${process.pid}/children`;
+  return existsSync(path) ? (readFileSync(path, 'utf8').match(/\d+/g) ?? []).map(Number) : [];
 }

@@ -1,11 +1,10 @@
 import { EtcdKV } from '../../src/client/adapters/kv.ts';
 import type { Etcd } from '../../src/client/index.ts';
 import { collection, records } from '../../src/client/records/index.ts';
+import { KV } from '../kv_prices.ts';
 
 export const SESSION_SECONDS = 3_600;
 const LIMIT_SECONDS = 60;
-/** Workers KV's dollars for a million. A deletion counts as a write, and an expiry is free. */
-const KV = { read: 0.5, write: 5 };
 
 /** The methods of the hand-written object. */
 export type Step =

@@ -8,8 +8,7 @@ const isolateCounts = [50, 300, 3_000];
 const readsPerSecond = 1_000;
 const options = { maxStalenessMs: 10_000 };
 
-/** A read of Workers KV, by https://developers.cloudflare.com/kv/platform/pricing. */
-const kvReadDollars = 0.5 / 1e6;
+import { KV } from '../kv_prices.ts';
 
 /** The isolates start during the first bound, so that their refreshes do not come in waves. */
 const startSeconds = 10;
@@ -39,7 +38,7 @@ export async function measureReadCost(
   signal: AbortSignal,
   progress: (text: string) => void,
 ): Promise<string> {
-  const kvDollars = readsPerSecond * billing.monthSeconds * kvReadDollars;
+  const kvDollars = (readsPerSecond * billing.monthSeconds * KV.read) / 1e6;
   const app = await App.start(signal);
   const rows = [];
   try {
