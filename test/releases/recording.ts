@@ -14,6 +14,7 @@ export const VIEWS = {
   more: 'more.json',
   apps: 'apps.json',
   records: 'records.json',
+  tags: 'tags.json',
 } as const;
 export type View = keyof typeof VIEWS;
 
@@ -22,6 +23,7 @@ export const ARCHIVES: Record<string, View[]> = {
   'data.tgz': ['store', 'more'],
   'apps.tgz': ['apps'],
   'records.tgz': ['records'],
+  'tags.tgz': ['tags'],
 };
 
 /** The backup of the cluster in data.tgz, without its named clusters. */
@@ -32,7 +34,7 @@ export async function run(file: string, ...args: string[]): Promise<string> {
   return (await promisify(execFile)(file, args, { cwd: root })).stdout;
 }
 
-/** apps.mjs and records.mjs import the package as an app does. */
+/** apps.mjs, records.mjs and tags.mjs import the package as an app does. */
 export const buildPackage = () => run(process.execPath, 'src/build/build.mjs');
 
 export function runView(scripts: string, view: View, mode: 'fill' | 'dump', url: string) {
