@@ -4,8 +4,8 @@ import type { Env } from './index.js';
 
 /**
  * A service binding to this entrypoint takes the place of a KV namespace, and can be declared as a
- * `KVNamespace`. Its `props` have a `prefix`, and may have those of a binding to `EtcdService`.
- * See docs/guide/move-from-kv.md.
+ * `KVNamespace`. Its `props` have a `prefix`, and during a migration `from`. They may also have
+ * those of a binding to `EtcdService`. See docs/guide/move-from-kv.md.
  */
 export class EtcdKVService extends WorkerEntrypoint<Env> {
   get: EtcdKV['get'];

@@ -98,8 +98,13 @@ export class Target {
     const isPlain = !name && !dev && !cluster && !this.deploymentUrls.some(isOwnerUrl);
     if (this.#isAnnounced || (isPlain && isOfEtcdctl && !err.isTerminal)) return;
     this.#isAnnounced = true;
+    err.line(`target: ${this.describe(cluster)}`);
+  }
+
+  /** Names the cluster and its deployment, for a sentence. */
+  describe(cluster = this.access.cluster): string {
     const which = cluster === undefined ? 'the default cluster' : `the cluster ${cluster}`;
-    err.line(`target: ${which} at ${this.printed.title}`);
+    return `${which} at ${this.printed.title}`;
   }
 
   /** How the console and printed commands name the target, wherever they are used later. */

@@ -56,7 +56,14 @@ const WAYS_OUT: Readonly<Record<Problem, string>> = {
 
 /** A user who has set the wrong variable must not take the app's only data for leftovers. */
 const NOT_COPIED =
-  'If you have not copied this namespace to edgetcd yet, delete nothing: name it in EDGETCD_KV_FROM instead, and deploy';
+  'If this namespace has data that you have not copied to edgetcd yet, delete nothing: name it in EDGETCD_KV_FROM instead, deploy, and run `edgetcd kv copy`';
+
+/** On the way back without a recorded copy, Workers KV may have the app's only data. */
+const WITHOUT_RECORD: Readonly<Partial<Record<Problem, string>>> = {
+  differs:
+    'no copy is recorded, so Workers KV may have the right state of the key. Compare both before you use --overwrite',
+  extra: 'only Workers KV has the key, and no copy is recorded. Do not remove the namespace',
+};
 
 async function copyNamespace(task: Task): Promise<void> {
   if (task.args.length > 1) throw badArguments('kv copy accepts one KV binding');
@@ -65,7 +72,15 @@ async function copyNamespace(task: Task): Promise<void> {
   if (settleMs === null || settleMs < 0 || settleMs >= kvMoveLimits.markSeconds * 1000) {
     throw badArguments(`--settle must be a duration below a day, such as 65s, not "${settle}"`);
   }
-  const stores = await storesOf(task);
+  const { stores, cluster } = await storesOf(task);
+  const { binding, prefix } = stores.kv.move;
+  // This cannot be a refusal: a new namespace has no record, and neither has a copy by 0.8.0.
+  const isUnrecorded = stores.isBack && !(await stores.record.isCopied());
+  if (isUnrecorded) {
+    task.err.line(
+      `note: no successful copy of ${binding} is recorded in ${cluster}. ${NOT_COPIED}`,
+    );
+  }
   const isDry = task.line.isOn('dry-run');
   const copy = new Copy(stores, {
     isDry,
@@ -87,19 +102,24 @@ async function copyNamespace(task: Task): Promise<void> {
   task.out.line(summaryOf(copy, isDry));
   if ((await stores.marks.survey()).isEmpty) {
     task.err.line(
-      `note: in the last day, no write came through a binding with the prefix ${stores.kv.move.prefix}. ` +
+      `note: in the last day, no write came through a binding with the prefix ${prefix}. ` +
         'If your app writes, check its binding before you switch',
     );
   }
-  if (problems.size === 0) return task.out.line(isDry ? 'all keys can move' : 'both stores agree');
+  // The command may have reached staging, or `edgetcd dev`.
+  const both = `the namespace ${binding}, and the prefix ${prefix} in ${cluster}`;
+  if (problems.size === 0) {
+    return task.out.line(`${isDry ? 'all keys can move' : 'both stores agree'}: ${both}`);
+  }
   print(task, problems);
-  const ways = [...new Set(problems.values())].map((each) => `  ${each}: ${WAYS_OUT[each]}`);
-  const head = `the stores do not agree on ${counted(problems.size, 'key')}, so do not switch yet`;
-  if (stores.isBack && [...problems.values()].includes('extra')) ways.unshift(NOT_COPIED);
-  throw new Failure([head, ...ways].join('\n'));
+  const advice = { ...WAYS_OUT, ...(isUnrecorded && WITHOUT_RECORD) };
+  const ways = [...new Set(problems.values())].map((each) => `  ${each}: ${advice[each]}`);
+  const caution = stores.isBack ? 'so keep both' : 'so do not switch yet';
+  const head = `the stores do not agree on ${counted(problems.size, 'key')}, ${caution}`;
+  throw new Failure([head, ...ways, `The stores are ${both}`].join('\n'));
 }
 
-async function storesOf(task: Task): Promise<Stores> {
+async function storesOf(task: Task): Promise<{ stores: Stores; cluster: string }> {
   const operator = await task.asOperator();
   // With --user, the access has that login instead of the token.
   const given = task.text('token') ?? task.environment['EDGETCD_OPERATOR_TOKEN'];
@@ -122,7 +142,7 @@ async function storesOf(task: Task): Promise<Stores> {
     if (variable !== move.variable || binding === move.binding) continue;
     task.err.line(`note: ${variable} also names ${binding}, which needs a copy of its own`);
   }
-  return stores;
+  return { stores, cluster: target.describe() };
 }
 
 /** The copy always reads the store that the app reads, so it cannot bring back an old state. */
@@ -135,7 +155,7 @@ function chosenMove(task: Task, moves: readonly Move[], cluster: string | null):
   if (move === undefined && named[0]) {
     const [store, flag] = isBack ? ['Workers KV', 'without'] : ['edgetcd', 'with'];
     throw new Failure(
-      `with ${textOfMove(named[0])} your app reads from ${store}, and this copy could undo its ` +
+      `with ${textOfMove(named[0])} your app is set to read from ${store}, and this copy could undo its ` +
         `writes. The command ${flag} --back copies from there${isBack ? '' : `\n${NOT_COPIED}`}`,
     );
   }

@@ -1,3 +1,4 @@
+import { CopyRecord } from '../../client/adapters/copy_record.ts';
 import { commit, Entries, type Entry } from '../../client/adapters/entries.ts';
 import { nameOf, passes } from '../../client/adapters/kv_input.ts';
 import { Marks } from '../../client/adapters/marks.ts';
@@ -27,6 +28,7 @@ export type Written = 'written' | 'overtaken' | Problem;
 export class Stores {
   readonly kv: WorkersKv;
   readonly marks: Marks;
+  readonly record: CopyRecord;
   readonly isBack: boolean;
   readonly #cluster: Etcd;
   readonly #etcd: Namespace;
@@ -41,6 +43,7 @@ export class Stores {
     this.#etcd = cluster.namespace(kv.move.prefix);
     this.#entries = new Entries(this.#etcd);
     this.marks = new Marks(this.#etcd);
+    this.record = new CopyRecord(this.#etcd, kv.move.binding);
   }
 
   /** Other clients of edgetcd can write names that Workers KV does not allow. */

@@ -39,6 +39,15 @@ export interface EntryPage {
   readonly last: Uint8Array | null;
 }
 
+/** Begins the transaction of each read, so that one call checks a condition and reads. */
+export type ReadCondition = () => Txn;
+
+/** The method by which an `EtcdKV` gets a {@link ReadCondition}. */
+export const READ_IF = Symbol('read if');
+
+/** A read has found its {@link ReadCondition} false. */
+export class UnmetCondition extends Error {}
+
 const ZERO = Uint8Array.of(0);
 
 /**
@@ -51,6 +60,8 @@ const ZERO = Uint8Array.of(0);
  */
 export class Entries {
   readonly #etcd: Namespace;
+  /** Reads throw an {@link UnmetCondition} while it is false. */
+  condition: ReadCondition = () => this.#etcd.txn();
 
   constructor(etcd: Namespace) {
     if (typeof etcd?.txn !== 'function') {
@@ -69,11 +80,7 @@ export class Entries {
     );
     const { maxStalenessMs, ...fresh } = options;
     const boundMs = maxStalenessMs && Math.min(maxStalenessMs, unwrittenMs(etcd, names));
-    const { results } = await etcd
-      .txn()
-      .then(...parts)
-      .options({ ...fresh, maxStalenessMs: boundMs })
-      .commit();
+    const results = await this.#read(parts, { ...fresh, maxStalenessMs: boundMs });
     const [values = [], attributes = []] = results.map((part) =>
       part.type === 'txn' ? part.results.map((result) => kvsOf(result)[0]) : [],
     );
@@ -91,10 +98,10 @@ export class Entries {
     const end = concatBytes([utf8(prefix), NOT_TEXT]);
     const page = (start: Uint8Array, end: Uint8Array) =>
       this.#etcd.getAll().inRange({ start, end }).limit(limit);
-    const [values, attributes] = await this.#commit(
+    const [values, attributes] = await this.#read([
       uncounted(page(start, end).withDeadlines(), { keysOnly: true }),
       uncounted(page(attributeKey(start), attributeKey(end))),
-    );
+    ]);
     // Attributes whose value another client has deleted may have filled their page.
     const ends = [cutAfter(values), cutAfter(attributes)?.subarray(NOT_TEXT.length)];
     const [last = null] = ends.filter((key) => key !== undefined).sort(compareBytes);
@@ -165,6 +172,13 @@ export class Entries {
   async clear(prefix: string): Promise<void> {
     const keys = [utf8(prefix), attributeKey(utf8(prefix))];
     await this.#commit(...keys.map((key) => this.#etcd.delete().prefix(key)));
+  }
+
+  async #read(reads: readonly Operation[], options: ReadOptions = {}) {
+    const txn = this.condition().then(...reads);
+    const { succeeded, results } = await txn.options(options).commit();
+    if (!succeeded) throw new UnmetCondition();
+    return results;
   }
 
   #commit(...operations: Operation[]): Promise<readonly OperationResult[]> {

@@ -1,11 +1,11 @@
 /** Workers KV's interface: `import { EtcdKV } from 'edgetcd/kv'`. See docs/guide/adapters.md. */
-import { decodeCanonical, encodeBase64 } from '../../shared/api/base64.ts';
 import { STALENESS_MS_MAX } from '../../shared/api/freshness.ts';
 import { kvLimits } from '../../shared/config/workers_kv.ts';
 import { utf8 } from '../../shared/lib/bytes.ts';
 import type { KeyValue, Namespace, ReadOptions } from '../index.ts';
-import { Entries, type Entry } from './entries.ts';
+import { Entries, type Entry, READ_IF, type ReadCondition } from './entries.ts';
 import { CREATE } from './kv_copy.ts';
+import { cursorAfter, positionOf } from './kv_cursor.ts';
 import {
   attributesOf,
   bytesOf,
@@ -106,6 +106,11 @@ export class EtcdKV<Key extends string = string> {
     return this.#entries.write(nameOf(key), value, attributesOf(options), { ifAbsent: true });
   }
 
+  /** For `EtcdKVService`: from now on, each read also checks this condition. */
+  [READ_IF](condition: ReadCondition): void {
+    this.#entries.condition = condition;
+  }
+
   /** Deletes a key, if it exists. */
   async delete(key: Key): Promise<void> {
     await this.#entries.delete(nameOf(key));
@@ -118,8 +123,12 @@ export class EtcdKV<Key extends string = string> {
     checkRange('limit', count, 1, kvLimits.listKeysMax);
     const start = String(prefix ?? '');
     checkRange('the number of bytes of the prefix', utf8(start).length, 0, kvLimits.keyBytesMax);
-    const after = cursor ? decodeCanonical(cursor) : null;
-    if (cursor && after === null) throw new TypeError('the cursor is not one that list() returned');
+    const after = cursor ? positionOf(cursor, start)?.after : null;
+    if (after === undefined) {
+      throw new TypeError(
+        'the cursor is not one that list() returned. It may be from Workers KV: list again without it',
+      );
+    }
     const { entries, last } = await this.#entries.list(start, after, count);
     const keys = entries.map(({ kv, expiresMs, metadata }) => ({
       name: kv.key as Key,
@@ -127,7 +136,7 @@ export class EtcdKV<Key extends string = string> {
       ...(metadata !== undefined && { metadata: metadata as Metadata }),
     }));
     if (last === null) return { keys, list_complete: true, cacheStatus: null };
-    return { keys, list_complete: false, cursor: encodeBase64(last), cacheStatus: null };
+    return { keys, list_complete: false, cursor: cursorAfter(last), cacheStatus: null };
   }
 
   async #readMany<T>(

@@ -39,8 +39,10 @@ export const kvMoveLimits = {
   markSeconds: 86_400,
   /** After this time, a write takes the earlier write of its key for lost. */
   turnMs: 5_000,
-  /** The first pause of a write that waits. Each is half as long again, so it makes 13 calls. */
+  /** The first pause of a write that waits. Each is half as long again: 13 calls in `turnMs`. */
   turnPauseMs: 20,
+  /** A write that has waited so long fails. Its last pause ends within the 30 s of `waitUntil`. */
+  waitMsMax: 15_000,
   /** Each store counts a TTL from when the write arrives, and a call may take this long. */
   expirationSlackSeconds: 10,
   /** The keys of one request. They take about half of the Free plan's 10 ms of CPU time. */

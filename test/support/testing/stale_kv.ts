@@ -9,12 +9,17 @@ interface Item {
 
 type Options = Omit<Item, 'value'> & { readonly expirationTtl?: number | undefined };
 
+/** Makes a cursor opaque, but leaves it valid base64. */
+const CURSOR_LEAD = 'AAAA//79';
+
 /** A model of Workers KV, as its manual describes it. It begins without delays and faults. */
 export class StaleKV {
   /** Each read and list shows the state of some moment within this time. */
   staleMs = 0;
   /** The share of writes that fail: refused, lost, or done without a response. */
   failures = 0;
+  /** A further share of writes that are refused, and so have no effect. */
+  refusals = 0;
   /** Deleted keys take room in a page too. */
   pageKeys = 1_000;
   /** The way to the store, and again the way back. */
@@ -36,16 +41,19 @@ export class StaleKV {
     return item && (item.expiration ?? Infinity) * 1000 > nowMs ? item : null;
   }
 
-  list({ prefix = '', cursor }: { prefix?: string; cursor?: string | null } = {}) {
+  list({ prefix, cursor, limit = this.pageKeys }: KVNamespaceListOptions = {}) {
     return this.#call('list', () => {
+      if (cursor && !cursor.startsWith(CURSOR_LEAD)) throw new Error('KV GET failed: 400');
+      const after = Buffer.from(cursor?.slice(CURSOR_LEAD.length) ?? '', 'base64').toString();
       const names = [...this.#versions.keys()].sort();
-      const rest = names.filter((name) => name.startsWith(prefix) && name > (cursor ?? ''));
-      const page = rest.slice(0, this.pageKeys);
+      const rest = names.filter((name) => name.startsWith(prefix ?? '') && name > after);
+      const page = rest.slice(0, limit);
       const keys = page.flatMap((name) => {
         const item = this.#stale(name);
         return item ? [{ name, expiration: item.expiration }] : [];
       });
-      return { keys, list_complete: page.length === rest.length, cursor: page.at(-1) };
+      const next = CURSOR_LEAD + Buffer.from(page.at(-1) ?? '').toString('base64');
+      return { keys, list_complete: page.length === rest.length, cursor: next };
     });
   }
 
@@ -76,7 +84,8 @@ export class StaleKV {
 
   #write(name: string, item: Item | null): Promise<void> {
     return this.#call('write', () => {
-      const fault = (3 * this.#prng.next()) / this.failures;
+      const drawn = this.#prng.next();
+      const fault = drawn < this.refusals ? 0 : (3 * (drawn - this.refusals)) / this.failures;
       if (fault < 1) throw new Error('KV PUT failed: 429 Too Many Requests');
       if (fault < 2) throw new Error('KV PUT failed: 500 Internal Server Error');
       const version = { atMs: this.#clock.nowMs(), item };

@@ -44,11 +44,24 @@ export function movesOf(env: object): Move[] {
   return moves;
 }
 
-/** The move of a binding with these props, if it has one. @throws EtcdError */
-export function moveAt(env: object, place: Place): Move | undefined {
+/**
+ * The move of a binding with these props, if it has one.
+ * @param from the namespace that the move must have
+ * @throws EtcdError
+ */
+export function moveAt(env: object, place: Place, from?: string): Move | undefined {
   const move = movesOf(env).find((each) => overlap(each, place));
-  if (move === undefined || move.prefix === place.prefix) return move;
-  throw refusal(`the binding has the prefix ${place.prefix}: give it that of ${textOfMove(move)}`);
+  if (move !== undefined && move.prefix !== place.prefix) {
+    throw refusal(
+      `the binding has the prefix ${place.prefix}: give it that of ${textOfMove(move)}`,
+    );
+  }
+  if (from === undefined || from === move?.binding) return move;
+  const needed = textOfMove({ ...place, binding: from, variable: 'EDGETCD_KV_FROM' });
+  throw refusal(
+    `the binding has from = "${from}", but no variable names that namespace with the prefix ` +
+      `${place.prefix}: set ${needed}. If the migration is finished, remove the prop from instead`,
+  );
 }
 
 /** @throws EtcdError */
