@@ -118,6 +118,29 @@ it('a repeated recovery keeps a cluster that was erased and created again', asyn
   expect(await next.client('a').get('key').string()).toBe('<next a>');
 });
 
+it('doctor names the deleted clusters that have backups, and a command that works', async () => {
+  await using world = new World(product);
+  const bucket = fakeBucket();
+  await shopIn(world, bucket);
+  const blog = await world.worker('blog', {}, bucket);
+  await fill(world, blog, 'c');
+  await blog.client().clusters.delete('c');
+  const noted = async () => {
+    const { code, output } = await world.type('doctor');
+    expect(code, output).toBe(0);
+    return /never expire: (.*)\. To delete .*: edgetcd (.*)/.exec(output)?.slice(1) ?? [];
+  };
+  expect(await noted()).toEqual([]);
+  for (const name of ['a', 'ab']) await world.type(`cluster delete ${name} --yes`);
+  const [names, command = ''] = await noted();
+  expect(names).toBe('a, ab');
+  await world.type(command, { answer: 'y' });
+  expect((await noted())[0]).toBe('ab');
+  // The command would now delete a cluster that is in use.
+  await world.type('cluster create ab');
+  expect(await noted()).toEqual([]);
+});
+
 it('refuses a cluster that exists, a wrong request, and anybody but the operator', async () => {
   await using world = new World(product);
   const bucket = fakeBucket();
