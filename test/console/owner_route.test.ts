@@ -98,7 +98,7 @@ it("the console works on the owner's route, also for a tenant", async () => {
   await page.getByRole('button', { name: 'default cluster' }).click();
   await page.getByRole('link', { name: /^shop/ }).click();
   await page.getByRole('link', { name: 'Keys', exact: true }).click();
-  await page.getByText('topic').waitFor();
+  await page.getByRole('table').getByText('topic').waitFor();
   expect(problems).toEqual([]);
 });
 

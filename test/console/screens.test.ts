@@ -50,8 +50,8 @@ describe('each screen does its work', () => {
     await changes.getByRole('heading', { name: /metadata of ?shop\/logo/ }).waitFor();
     expect(await changes.locator('.hex').count()).toBe(0);
     const keys = await site.visit('#/keys?prefix=shop/orders/by-total/');
-    await keys.getByRole('option', { name: /^25 ?#c039000000000000/ }).click();
-    await keys.getByRole('link', { name: /^25 ?#c039000000000000/ }).waitFor();
+    await keys.getByRole('option', { name: /^25 ?\/$/ }).click();
+    await keys.getByRole('link', { name: /^25$/ }).waitFor();
   });
 
   it('Changes: shows the deletions of a restore first, and undoes one revision', async () => {

@@ -23,6 +23,9 @@ export function Keys() {
   const { key, prefix = folderOf(key ?? EMPTY_BYTES) } = route.value.params;
   const folder = useFolder(prefix);
   const search = textParam('search') ?? '';
+  // A link to a key does not load the table.
+  const hasTable = useRef(false);
+  hasTable.current ||= key === undefined;
   return (
     <div class={key !== undefined ? 'keys with-key' : search ? 'keys' : 'keys with-table'}>
       <section class="folder" aria-label="Folder">
@@ -42,7 +45,7 @@ export function Keys() {
           />
         )}
       </section>
-      <TablePane prefix={prefix} isHidden={key !== undefined} />
+      {hasTable.current && <TablePane prefix={prefix} isHidden={key !== undefined} />}
       {key !== undefined && <KeyPane key={mapKey(key)} name={key} />}
     </div>
   );

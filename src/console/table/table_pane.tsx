@@ -43,7 +43,8 @@ export function TablePane({ prefix, isHidden }: Props) {
     );
   }
   const { collection, rows, next } = page;
-  const index = isLoading ? query.index : page.index;
+  // The tools show a new choice before its page has come.
+  const index = query.index === shown.query.index ? page.index : query.index;
   return (
     <section class="table-pane" aria-label="Table" aria-busy={isLoading} hidden={isHidden}>
       <header>
@@ -82,6 +83,7 @@ export function TablePane({ prefix, isHidden }: Props) {
 interface Shown {
   /** Identifies the query. */
   readonly name: string;
+  readonly query: TableQuery;
   readonly page: TablePage;
   /** The revision at which the user first saw this page. */
   readonly openedAt: number;
@@ -100,6 +102,7 @@ function useTable(query: TableQuery, isHidden: boolean) {
       const show = (page: TablePage): void =>
         setShown((last) => ({
           name,
+          query,
           page,
           openedAt: last?.name === name ? last.openedAt : page.revision,
         }));
