@@ -39,6 +39,13 @@ it('a page searches only its own keys, in one event', () => {
   expect(rows).toBeLessThan(30);
 });
 
+it('a page with a filter searches the deadlines before the rest of its range', () => {
+  Object.assign(limits, { overdueSearchKeysMax: 1_024 });
+  const running = search({ ...PAGE, minModRevision: 1n });
+  expect(rowsRead(member.store, () => running.next())).toBeLessThan(30);
+  expect(runWhole(running)).toEqual([]);
+});
+
 it('a page meets the overdue keys up to the one that sets `more`, from either end', () => {
   const [inPage, behind, , last] = ['101', '106', '108', '399'].map((n) =>
     putOverdue(`orders/${n}`),
