@@ -114,8 +114,6 @@ export interface Meaning {
   readonly deployment: string | null;
   /** The login or the switch on which the owner relies. */
   readonly login?: LoginStep | undefined;
-  /** Other logins that another owner could mean, with the same script in the same folder. */
-  readonly rivals: readonly LoginStep[];
 }
 
 /**
@@ -131,10 +129,10 @@ export function meaningOf(
 ): Meaning {
   const { work, project, hasMembers } = folderOf(step.folder);
   const { way, verb } = step.kind === 'command' ? step : { way: 'flag', verb: step.kind };
-  if (way === 'endpoints') return { deployment: deploymentOf(step), rivals: [] };
+  if (way === 'endpoints') return { deployment: deploymentOf(step) };
   const isNamed = way === 'flag' || way === 'variable';
   if (!isNamed && verb !== 'profiles' && dev !== undefined && dev === project) {
-    return { deployment: DEV, rivals: [] };
+    return { deployment: DEV };
   }
   const saved = logins.filter(
     ({ kind, name }) => kind !== 'logout' && (!isNamed || name === step.name),
@@ -149,9 +147,7 @@ export function meaningOf(
   const common = usable.findLast(({ folder }) => !hasMembers && !folderOf(folder).project);
   const login = inClone.at(-1) ?? ofWork.at(-1) ?? common ?? (project ? undefined : usable.at(-1));
   const deployment = login ? deploymentOf(login) : null;
-  // A logout leaves the same login of another folder.
-  const rivals = saved.filter((each) => deploymentOf(each) !== deployment);
-  return { deployment, login, rivals };
+  return { deployment, login };
 }
 
 export function textOf(step: Step): string {
