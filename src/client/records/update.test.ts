@@ -290,6 +290,15 @@ describe('an update whose validator hides nothing, and accepts its own output', 
     expect(result).toEqual({ open: [], done: [item] });
   });
 
+  it('keeps the untouched values beside a random default', async () => {
+    const Seat = z.object({ id: random, plan: z.enum(['free']).catch('free') });
+    const Team = z.object({ n, owner: Seat, seats: z.array(Seat) });
+    const seats = { owner: { plan: 'pro' }, seats: [{ plan: 'pro' }, { id: 1, plan: 'team' }] };
+    const result = await storedAfter(Team, { n: 1, ...seats }, counted);
+    expect(result).toMatchObject({ n: 2, ...seats });
+    expect(result.owner.id).toBeTypeOf('number');
+  });
+
   it('does not serialize each item of an untouched list', async () => {
     const Order = z.object({ n, lines: z.array(z.object({ n, name: z.string().trim() })) });
     const lines = Array.from({ length: 100 }, (_, n) => ({ n, name: ` ${n}` }));
