@@ -39,7 +39,8 @@ export class CopyRecord {
     return (await this.ifCopied().commit()).succeeded;
   }
 
+  /** The record outlasts the move, and an app may read the whole prefix with `getAll().json()`. */
   #text(state: 'copying' | 'copied'): string {
-    return `${state} from ${this.#binding}`;
+    return JSON.stringify(`${state} from ${this.#binding}`);
   }
 }
