@@ -20,7 +20,7 @@ const EDGETCD_OPERATOR_TOKEN = 'the-token-of-the-operator-0123456789';
 const page = read('docs/guide/move-from-kv.md');
 const blockOf = (text: string, language: string) =>
   blocksOf(text).find((block) => block.language === language)?.code ?? '';
-const [INIT = '', DRY_RUN = '', COPY = '', BACK = ''] =
+const [INIT = '', DRY_RUN = '', COPY = '', PROOF = '', BACK = ''] =
   page.match(/(?<=^npx .*edgetcd ).*/gm) ?? [];
 
 interface Settings {
@@ -29,7 +29,10 @@ interface Settings {
 }
 const { vars, services } = parse(blockOf(page, 'toml')) as unknown as Settings;
 const { EDGETCD_KV_FROM = '', ...roles } = vars;
-const [FROM, TO] = [{ EDGETCD_KV_FROM }, { EDGETCD_KV_TO: EDGETCD_KV_FROM }];
+const FROM = { EDGETCD_KV_FROM };
+const switchPage = page.slice(page.indexOf('\n## 5.'));
+const TO = (parse(blockOf(switchPage, 'toml')) as unknown as Settings).vars;
+const { from: _, ...FINAL_PROPS } = services[0].props;
 
 /** A Worker as a framework builds it. It knows only Workers KV. */
 const BUILT = `import { createHash } from 'node:crypto';
@@ -96,8 +99,8 @@ class Project {
   }
 
   /** @param variables null: the app binds the namespace itself */
-  async deploy(id: string, variables: object | null): Promise<void> {
-    const [{ service: name, entrypoint, props }] = services;
+  async deploy(id: string, variables: object | null, props = services[0].props): Promise<void> {
+    const [{ service: name, entrypoint }] = services;
     const own = parse(readFileSync(this.#path('wrangler.toml'), 'utf8')) as unknown as Settings;
     const common = {
       modules: true as const,
@@ -184,13 +187,22 @@ export async function checkMoveFromKv(directory: string): Promise<void> {
   await project.deploy('old', null);
   for (let at = 0; at < KEYS; at += 100) await project.ask(['fill', at, Math.min(KEYS, at + 100)]);
 
+  // The owner switches too early.
+  await project.deploy('old', TO);
+  expect(await project.ask(['call', 'list', { limit: 1 }])).toMatchObject({ list_complete: false });
+
   await project.deploy('old', FROM);
   expect((await project.copy(DRY_RUN)).text).toContain(`would copy ${KEYS.toLocaleString('en')} `);
   await project.copyUnderTraffic(COPY);
   const inOld = await project.dump();
   expect(inOld.length).toBeGreaterThan(KEYS / 3);
 
-  await project.deploy('old', {});
+  await project.deploy('old', TO);
+  const proof = await project.copy(PROOF);
+  expect(proof.text).toMatch(/^would copy 0 keys.*\nall keys can move/);
+  expect(proof.text).not.toContain('no successful copy');
+
+  await project.deploy('old', { ...TO, EDGETCD_KV_TO: '' }, FINAL_PROPS);
   expect(await project.dump()).toEqual(inOld);
   expect(await project.copy(COPY)).toMatchObject({ code: 1 });
   for (const host of ['app', 'other']) {
@@ -200,7 +212,7 @@ export async function checkMoveFromKv(directory: string): Promise<void> {
     }
   }
 
-  await project.deploy('new', TO);
+  await project.deploy('new', TO, FINAL_PROPS);
   await project.copyUnderTraffic(BACK);
   const inEdgetcd = await project.dump();
   await project.deploy('new', null);
