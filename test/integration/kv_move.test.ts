@@ -531,6 +531,8 @@ it.each(SEEDS)("an owner's slips lose no write and revive no key, with seed %i",
   const burst = async ({ kv, props, values }: Space) => {
     const [name, binding] = [draw(names), app.binding(props)];
     const writes: Promise<(string | null)[]>[] = [];
+    // While a cluster elects its leader, a call can overtake an earlier call before either arrives.
+    await app.store.get(name);
     const before = await binding.get(name);
     kv.refusals = draw([0, 0.4]);
     for (let left = intBetween(prng, 1, 12); left > 0; left--) {
