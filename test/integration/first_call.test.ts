@@ -40,10 +40,15 @@ describe('a new deployment', () => {
       expect(await send(slow, 'POST /v3/kv/put', PUT, headers)).toMatchObject({ status: 200 });
     }));
 
-  it.each([1, 3, 5])('lets root log in at the first attempt, with %i members', (members) => {
+  it.each([
+    [1, ''],
+    [3, ''],
+    [5, ''],
+    [3, 'yes'],
+  ])('lets root log in at the first attempt: %i members, open: %j', (members, open) => {
     const variables = {
       ETCD_ROOT_PASSWORD: PASSWORD,
-      ALLOW_NONE_AUTHENTICATION: '',
+      ALLOW_NONE_AUTHENTICATION: open,
       EDGETCD_CLUSTERS: '',
     };
     return run({ members, variables }, async (slow) => {
@@ -114,4 +119,15 @@ it('a request waits for a restarted member that first compares its data', () =>
     slow.deploy();
     const reply = await slow.site.stub('m1').call('/v3/kv/put', JSON.stringify(PUT), ANONYMOUS);
     expect(reply).toMatchObject({ status: 200 });
+  }));
+
+it('the first login succeeds after a deploy has brought the root password', () =>
+  run({ variables: { ALLOW_NONE_AUTHENTICATION: '', EDGETCD_CLUSTERS: '' } }, async (slow) => {
+    const logIn = () =>
+      send(slow, 'POST /v3/auth/authenticate', { name: 'root', password: PASSWORD });
+    expect((await logIn()).text).toContain('this deployment is closed');
+    await slow.sleep(60_000);
+    slow.site.deploy(Reflect.get(globalThis, 'loadWorker'), { ETCD_ROOT_PASSWORD: PASSWORD });
+    slow.forget();
+    expect((await logIn()).text).toContain('"token"');
   }));

@@ -18,12 +18,13 @@ export async function awaitVersion(
   environment: ReaderEnvironment,
   node: ReaderNode,
   isWanted: (version: VersionInfo) => boolean = () => true,
+  waitMs = RAISE_MS,
 ): Promise<void> {
   const timeoutMs = requestTimeoutMs(environment.config.electionTimeoutMs);
   const deadlineMs = environment.nowMs() + timeoutMs;
   const error = await new Promise((resolve) => node.barrier(timeoutMs, resolve));
   if (error) throw EtcdError.of('noLeader');
-  for (const raisedMs = environment.nowMs() + RAISE_MS; ; ) {
+  for (const raisedMs = environment.nowMs() + waitMs; ; ) {
     const { version } = node.machine;
     const nowMs = environment.nowMs();
     if (version.version !== null && (isWanted(version) || nowMs >= raisedMs)) return;
