@@ -125,7 +125,7 @@ export class Checkers implements Observer {
 
   dying(instance: Instance): void {
     const view = this.#views.get(instance);
-    if (view !== undefined) this.#log.stepped(instance, view, instance.node.status.raft);
+    if (view !== undefined) this.#log.dying(instance, view, instance.node.status.raft);
   }
 
   writing(instance: Instance, batch: PersistBatch): void {

@@ -84,6 +84,17 @@ export class LogChecker {
     });
   }
 
+  /**
+   * The same for a turn that a crash cuts off. The core of a follower may have replaced entries by
+   * committed ones that it has not written yet, so only its durable and applied entries count.
+   */
+  dying(instance: Instance, view: View, status: RaftStatus): void {
+    const written = Math.max(view.commit, status.durableIndex, instance.node.machine.appliedIndex);
+    const isKnown = status.commit <= this.#log.lastIndex;
+    const commit = isKnown ? Math.min(status.commit, written) : status.commit;
+    this.stepped(instance, view, { ...status, commit });
+  }
+
   /** Adds the entries that the instance has committed to the committed log. */
   #advance(instance: Instance, view: View, status: RaftStatus): void {
     const { live } = instance.disk;
