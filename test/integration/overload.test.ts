@@ -333,7 +333,8 @@ describe('a crowd of logins', () => {
   it('replaces no token that is in use', async () => {
     await using rig = await crowded();
     for (const token of rig.tokens) expect(await isValid(rig.site, token)).toBe(true);
-    expect(new Set(rig.tokens).size).toBe(FEW_TOKENS.authTokensCrowd);
+    // The client that has founded the cluster holds a token too.
+    expect(new Set(rig.tokens).size).toBe(FEW_TOKENS.authTokensCrowd - 1);
   });
 
   it('shares a token only while that is young', async () => {
