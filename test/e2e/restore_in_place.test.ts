@@ -76,18 +76,21 @@ describe('a restore in place', () => {
     // A second restore must not return to revisions that clients have seen after the first.
     await put(url, 'key', 'between');
     const seenRevision = await currentRevision(url);
+    const key = encode('key');
+    const watchFrom = (revision: number) => {
+      const body = JSON.stringify({ create_request: { key, start_revision: String(revision) } });
+      return fetch(`${url}/v3/watch`, { method: 'POST', body });
+    };
+    const watched = (await watchFrom(seenRevision + 1)).text().catch(String);
     await restoreDeployment(client, snapshot, BUMP, silent);
+    // An open watch ends with etcd's error, and not with a broken connection.
+    expect(await watched).toContain('etcdserver: server stopped');
     snapshot.close();
     expect(await currentRevision(url)).toBeGreaterThanOrEqual(seenRevision + BUMP - 1);
     for (const endpoint of endpoints) expect(await get(endpoint, 'key')).toBe('old');
     expect(await clusterId(url)).not.toBe(idBefore);
     // A client that continues its watch notices that the history is another one.
-    const key = encode('key');
-    const watch = { create_request: { key, start_revision: String(lastRevision + 1) } };
-    const response = await fetch(`${url}/v3/watch`, {
-      method: 'POST',
-      body: JSON.stringify(watch),
-    });
+    const response = await watchFrom(lastRevision + 1);
     const lines = must(response.body, 'a stream').pipeThrough(new TextDecoderStream());
     let received = '';
     for await (const line of lines) {

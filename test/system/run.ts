@@ -44,8 +44,6 @@ const ANNOUNCED_ERRORS: readonly RegExp[] = [
   /Uncaught exception: workerd\/.* remote\.jsg\.Error: (Durable Object reset|the system test resets|internal error)/,
   // A restore resets the members too, and a replica or a watch may still have a stream.
   /Uncaught exception: workerd\/.* remote\.jsg\.Error: the member (is being|starts with the) restored/,
-  // Rarely, workerd also logs a promise of its own C++ code when a restore resets an object.
-  /io-context\.c\+\+:\d+: error: e = kj\/async\.c\+\+:\d+: failed: PromiseFulfiller was destroyed/,
   // A write that the test fails, at its statement or at its commit. The fault hits whichever write
   // comes next, and the layer that made it may put its own name before the platform's text.
   /(stopping|remote\.jsg\.Error): .*(out of memory: SQLITE_NOMEM|Network connection lost|Internal error in Durable)/,

@@ -48,10 +48,7 @@ export class ClusterEndpoint {
       },
       nowMs: () => Date.now(),
       sleep: (ms) => new Promise((resolve) => this.#platform.schedule(resolve, ms)),
-      restart: (reason) => {
-        lifecycle.streams.stop();
-        this.#platform.restart(reason);
-      },
+      restart: (reason) => lifecycle.restart(reason),
     });
     return this.#cluster;
   }

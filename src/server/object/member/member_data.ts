@@ -23,6 +23,7 @@ interface Owner extends Pick<Instance, 'server' | 'fail'> {
   /** The members as far as this one knows; null before it has joined. */
   readonly directory: MemberDirectory | null;
   readonly unavailable: { readonly reason: string } | null;
+  restart(reason: string): void;
 }
 
 interface Opened {
@@ -123,7 +124,7 @@ export class MemberData {
         return { members: members.map(({ name, url }) => ({ name, url })), confIndex };
       },
       setTimer: platform.after,
-      restart: (reason) => platform.restart(reason),
+      restart: (reason) => this.#owner.restart(reason),
     });
   }
 }
