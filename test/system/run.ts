@@ -42,8 +42,9 @@ const RUN_MS_MAX = 600_000;
 const ANNOUNCED_ERRORS: readonly RegExp[] = [
   // workerd reports the streams that the reset of an object has cut.
   /Uncaught exception: workerd\/.* remote\.jsg\.Error: (Durable Object reset|the system test resets|internal error)/,
-  // A restore resets the members too, and a replica or a watch may still have a stream.
-  /Uncaught exception: workerd\/.* remote\.jsg\.Error: the member (is being|starts with the) restored/,
+  // A restore resets the members too, and so does adding a removed member again. A member ends its
+  // streams first, but does not wait for a replica or a slow watcher to read the rest.
+  /Uncaught exception: workerd\/.*jsg\.Error: the member (is being restored|starts with (the restored|a new database))/,
   // A write that the test fails, at its statement or at its commit. The fault hits whichever write
   // comes next, and the layer that made it may put its own name before the platform's text.
   /(stopping|remote\.jsg\.Error): .*(out of memory: SQLITE_NOMEM|Network connection lost|Internal error in Durable)/,
