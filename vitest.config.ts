@@ -57,7 +57,8 @@ function nodeProjects(files: string[]): Project[] {
   const isolated = files.filter((path) => NEEDS_OWN_PROCESS.test(sourceOf(path)));
   // Some files mostly wait for leases and elections.
   const maxWorkers = availableParallelism() + 1;
-  const test = { setupFiles, testTimeout: 60_000, hookTimeout: 60_000, maxWorkers };
+  // The limit is for a test that hangs. The largest clusters compute for a minute on busy cores.
+  const test = { setupFiles, testTimeout: 180_000, hookTimeout: 60_000, maxWorkers };
   return [
     { test: { ...test, isolate: false, include: files, exclude: isolated } },
     { test: { ...test, name: 'isolated', include: isolated } },

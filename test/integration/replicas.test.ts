@@ -42,7 +42,8 @@ class Site extends NamedClusterSite {
   /** Saves a document ten times a second. */
   async save(count: number, bytes: number): Promise<void> {
     for (let i = 0; i < count; i++) {
-      await this.etcd.put('document', 'x'.repeat(bytes));
+      // The clock stands still during the write. Otherwise a busy machine would save less often.
+      await this.clock.hurry(this.etcd.put('document', 'x'.repeat(bytes)), 60_000);
       await this.clock.advance(100);
     }
   }
