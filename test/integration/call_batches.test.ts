@@ -21,7 +21,8 @@ async function all(cluster: string, method: string, requests: object[]): Promise
     return response.status;
   };
   const sent = Promise.all(requests.map(send));
-  await site.clock.advance(1_500);
+  // Until the member's last timer has run: whether a scrape saves the usage depends on that.
+  await site.clock.advance(4_000);
   return sent;
 }
 
@@ -51,6 +52,6 @@ it('the bill has a Worker request for each request that has shared a batch', asy
   await all('billed', 'put', Array(20).fill({ key_utf8: 'a' }));
   const after = await usage();
   expect(after.requests - before.requests).toBeLessThan(10);
-  // And the first scrape. The second alone is not worth the row that would save it.
-  expect(after.worker - before.worker).toBe(20 + 1);
+  // And both scrapes. The first alone was not worth the row that would have saved it.
+  expect(after.worker - before.worker).toBe(20 + 2);
 });
