@@ -16,7 +16,7 @@ function sleepingFollower(nearest: string[] = []): Solo {
 
 /** @returns the id of the read's requests */
 function read(solo: Solo, id = 1): number | undefined {
-  solo.member.step({ type: 'read', id, mayStayAsleep: true });
+  solo.member.step({ type: 'read', id, need: 'quorum' });
   return ofType('quorumRead', solo.sent())[0]?.id;
 }
 
@@ -37,13 +37,13 @@ describe('a read in a sleeping group', () => {
   test.each(['late', 'unreachable'])('asks only the nearest voter until that is %s', (fault) => {
     const solo = sleepingFollower([C, B]);
     const asked = () => solo.sent().map(({ to }) => to);
-    solo.member.step({ type: 'read', id: 1, mayStayAsleep: true });
+    solo.member.step({ type: 'read', id: 1, need: 'quorum' });
     expect(asked()).toEqual([C]);
     expect(solo.lastOutput.deadlineMs).toBe(solo.network.nowMs + HEARTBEAT_MS);
     if (fault === 'late') solo.network.nowMs += HEARTBEAT_MS;
     solo.member.step(fault === 'late' ? { type: 'tick' } : { type: 'unreachable', peer: C });
     expect(asked()).toEqual([B]);
-    solo.member.step({ type: 'read', id: 2, mayStayAsleep: true });
+    solo.member.step({ type: 'read', id: 2, need: 'quorum' });
     expect(asked()).toEqual([C, B]);
   });
 
@@ -172,7 +172,7 @@ describe('a leader', () => {
   });
 
   const plainRead = (solo: Solo) =>
-    solo.member.step({ type: 'read', id: solo.network.nowMs, needsNoWake: true });
+    solo.member.step({ type: 'read', id: solo.network.nowMs, need: 'readIndex' });
 
   test.each([
     [200, 0],
