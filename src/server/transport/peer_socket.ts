@@ -30,7 +30,7 @@ export const LOST = constantError('the connection to the peer was lost');
 const ID_BYTES = 4;
 const PIECE = 0;
 
-/** The end that sends requests. It closes when it is idle: an open one keeps both objects awake. */
+/** The end that sends requests. It closes when it is idle: an open one keeps its object billed. */
 export class PeerSocket {
   readonly #socket: WebSocket;
   readonly #options: LinkOptions;
@@ -184,19 +184,19 @@ export class PeerSocket {
   }
 }
 
-/** Serves the other end. */
-export function serveSocket(
-  socket: WebSocket,
-  answer: (body: Uint8Array) => Promise<Uint8Array>,
-): void {
+type Answer = (body: Uint8Array) => Promise<Uint8Array>;
+
+/** Handles a message at the other end. A promise resolves when the response is sent. */
+export type Receiver = (data: unknown) => void | Promise<void>;
+
+/** Serves the other end. @returns the handler of its messages */
+export function receiverOf(socket: WebSocket, answer: Answer): Receiver {
   const pieces: Uint8Array[] = [];
   let piecesBytes = 0;
   const respond = (id: number, body: Uint8Array): void => {
     if (socket.readyState === WebSocket.OPEN) socket.send(encodeMessage(id, body));
   };
-  socket.binaryType = 'arraybuffer';
-  socket.accept();
-  socket.addEventListener('message', ({ data }) => {
+  return (data) => {
     const message = decodeMessage(data);
     if (message === null) return socket.close(1002, 'not a message of the peer protocol');
     const { id, body } = message;
@@ -207,14 +207,20 @@ export function serveSocket(
       return respond(PIECE, EMPTY_BYTES);
     }
     piecesBytes = 0;
-    inBackground(
-      answer(pieces.length === 0 ? body : concatBytes([...pieces.splice(0), body])).then(
-        (reply) => respond(id, reply),
-        // The member cannot even read its database, so the peer must not wait for it.
-        () => socket.close(1011, 'the member failed'),
-      ),
+    return answer(pieces.length === 0 ? body : concatBytes([...pieces.splice(0), body])).then(
+      (reply) => respond(id, reply),
+      // The member cannot even read its database, so the peer must not wait for it.
+      () => socket.close(1011, 'the member failed'),
     );
-  });
+  };
+}
+
+/** Accepts the other end in the object's own code, which stays billed while the socket is open. */
+export function serveSocket(socket: WebSocket, answer: Answer): void {
+  const receive = receiverOf(socket, answer);
+  socket.binaryType = 'arraybuffer';
+  socket.accept();
+  socket.addEventListener('message', ({ data }) => inBackground(receive(data) ?? undefined));
 }
 
 /** The number comes first, in big-endian order. A DataView would cost more than the shifts. */

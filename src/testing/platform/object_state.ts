@@ -69,7 +69,9 @@ export class ObjectState {
   }
 
   #deliver(event: (object: ObjectHandlers) => unknown): void {
-    (async () => event(this.#env.object()))().catch((error) => this.#env.isolate.report(error));
+    const { isolate } = this.#env;
+    const handled = (async () => event(this.#env.object()))();
+    handled.catch((error) => isolate.report(error)).finally(isolate.hold());
   }
 
   getWebSocketAutoResponseTimestamp(socket: SocketEnd): Date | null {

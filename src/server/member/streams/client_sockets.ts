@@ -21,7 +21,7 @@ export interface Hibernation {
   getWebSocketAutoResponseTimestamp(socket: WebSocket): Date | null;
 }
 
-/** Distinguishes the sockets of clients from others that the object may accept in the future. */
+/** Distinguishes the sockets of clients from those of peers. */
 const TAG = 'client';
 
 /**
@@ -185,7 +185,7 @@ function attach(socket: WebSocket, attachment: Attachment | null): void {
  * keeps its connection open until the member does. Codes that only report how a connection ended
  * must not be sent.
  */
-function answerClose(socket: WebSocket, code: number): void {
+export function answerClose(socket: WebSocket, code: number): void {
   const isSendable = code === CloseCode.normal || (code >= 3000 && code <= 4999);
   try {
     socket.close(isSendable ? code : CloseCode.normal, '');

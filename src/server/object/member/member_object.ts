@@ -36,6 +36,7 @@ import type { EtcdServer } from '../../member/etcd_server.ts';
 import { peerOf } from '../../member/membership/forwarding.ts';
 import { hasDatabase } from '../../member/platform/object_name.ts';
 import { unavailableReply } from '../../member/rpc/dispatch.ts';
+import { answerClose } from '../../member/streams/client_sockets.ts';
 import { unavailableStream } from '../../member/streams/stream_endpoint.ts';
 import type { MemberBindings } from '../../settings/bindings.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
@@ -357,8 +358,15 @@ export class MemberObject extends ObjectRole {
     return this.#lifecycle.data.restoreInPlace(step);
   }
 
-  /** A client has closed its WebSocket. @param code null if the connection broke */
+  override received(socket: WebSocket, message: string | ArrayBuffer): void | Promise<void> {
+    const receive = this.#peers.receiverFor(socket);
+    return receive ? receive(message) : super.received(socket, message);
+  }
+
+  /** A client or a peer has closed its WebSocket. @param code null if the connection broke */
   async closed(socket: WebSocket, code: number | null): Promise<void> {
+    if (this.#peers.receiverFor(socket))
+      return code === null ? undefined : answerClose(socket, code);
     if (!this.isOpen) await this.open();
     this.#lifecycle.socketClosed(socket, code);
   }
