@@ -21,7 +21,7 @@ export interface LinkOptions {
   readonly idleMs: number;
   /** Whether all members accept a frame in pieces. */
   readonly mayUsePieces: () => boolean;
-  /** Counts a request without a socket. Returns whether the traffic is worth one. */
+  /** Counts a request. Returns whether the traffic is worth one. */
   readonly isSteady: () => boolean;
   /** Sets a timer of the member. Returns a function that cancels it. */
   readonly after: (callback: () => void, ms: number) => () => void;

@@ -52,8 +52,8 @@ export class WebSocketLink implements PeerLink {
 
   request(body: Uint8Array, mayOvertake = false): Promise<Uint8Array> {
     const socket = this.#socketFor(mayOvertake);
-    if (socket !== null) return socket.request(body);
     const isSteady = !this.#isQuiescent && this.#isSteady();
+    if (socket !== null) return socket.request(body);
     if (isSteady || isLarge(body)) this.#main.connect(isLarge(body));
     return new Promise((resolve, reject) => this.#dispatch({ body, mayOvertake, resolve, reject }));
   }

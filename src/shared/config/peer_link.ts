@@ -2,6 +2,8 @@
 export const peerLinkLimits = {
   /** The requests to a peer that open no socket: enough for a page view of five calls. */
   loneRequestsMax: 20,
+  /** After a shorter sleep, a link between two objects opens its next socket at once. */
+  streamPauseMs: 10_000,
   /**
    * Members that call each other deepen each other's calls, and the platform allows 16. A socket
    * ends that chain, which grows further until each link has one.

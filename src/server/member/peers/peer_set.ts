@@ -2,6 +2,7 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
 import type { Location } from '../../../shared/api/placement/location.ts';
 import { locationInUrl, nameInUrl } from '../../../shared/api/placement/peer_url.ts';
+import { peerLinkLimits } from '../../../shared/config/peer_link.ts';
 import { limits } from '../../../shared/config.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { PeerNamespace } from '../../settings/bindings.ts';
@@ -27,9 +28,10 @@ export function connectPeer(
   depth?: () => number,
 ): PeerLink {
   const timeoutMs = settings.electionTimeoutMs;
-  const isSteady = steadyTraffic(() => Date.now(), timeoutMs / 2);
-  const linkOptions = { timeoutMs, idleMs: limits.peerSocketIdleMs, after, mayUsePieces, isSteady };
   const name = nameInUrl(peer.url);
+  const pauseMs = name === '' ? undefined : peerLinkLimits.streamPauseMs;
+  const isSteady = steadyTraffic(() => Date.now(), timeoutMs / 2, pauseMs);
+  const linkOptions = { timeoutMs, idleMs: limits.peerSocketIdleMs, after, mayUsePieces, isSteady };
   if (name !== '') {
     // The first request creates the object, and it may be this one rather than a client's.
     const location = locationInUrl(peer.url) ?? settings.locations.get(name);
