@@ -27,6 +27,8 @@ export const prices = {
 export const billedUnits: { readonly [K in keyof typeof prices]?: number } = {
   requests: 1e6,
   duration: 1e6,
+  rows_read: 1e6,
+  rows_written: 1e6,
   backups: 1e6,
 };
 
