@@ -201,6 +201,16 @@ export function describeReason({ reason, count }: AwakeReason): string {
       return many('member that is not up to date', 'members that are not up to date');
     case 'never_sleeps':
       return 'EDGETCD_QUIESCE_AFTER=0';
+    case 'watcher':
+      return 'watchers at a follower';
+    case 'replica':
+      return 'replicas, for which followers do not rest';
+    case 'lease':
+      return 'leases, for which followers do not rest';
+    case 'task':
+      return 'scheduled work, for which followers do not rest';
+    case 'federation':
+      return 'members on other servers';
     default:
       return reason;
   }

@@ -171,14 +171,14 @@ describe('a member without room for a snapshot', () => {
     expect(warnings.mock.calls.join()).toMatch(/refuses a snapshot of \d+ bytes: .* no room/);
 
     const exec = vi.spyOn(site.object(name).database, 'exec');
-    using awake = new AwakeTime(() => true);
+    using awake = new AwakeTime(() => 'any');
     for (const round of [1, 2]) {
       // Each call may begin at that member, and each wake offers it the state.
       await site.hurry(site.client().put('round', `${round}`));
       await site.clock.advance(10_000);
-      const before = awake.ms;
+      const before = awake.ms();
       await site.clock.advance(5 * MINUTE_MS);
-      expect(awake.ms - before).toBeLessThan(1_000);
+      expect(awake.ms() - before).toBeLessThan(1_000);
     }
     expect(exec.mock.calls.filter(([query]) => query.includes('INTO state_value'))).toEqual([]);
     expect((await plan.at(name, 'kv/put', { key_utf8: 'k' })).message).toContain('no room');

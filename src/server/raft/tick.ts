@@ -72,6 +72,18 @@ function followerDeadlineMs(state: RaftState): number {
   return Math.min(election, waitingReadsDeadlineMs(state));
 }
 
+/**
+ * When the leader counts as silent, if this follower has just heard it and has nothing else to do;
+ * otherwise null. Such a follower may leave its ticks to its next step, whenever that comes.
+ */
+export function idleUntilMs(state: RaftState): number | null {
+  const { role, leader, log, nowMs, leaderSilentMs, quorumReads } = state;
+  const follows = role === 'follower' && leader !== null && !state.removed && !state.quiescent;
+  const isHeard = Number.isFinite(leaderSilentMs) && nowMs < leaderSilentMs;
+  const isDone = log.applying === log.lastIndex && !state.isApplyBusy && quorumReads.length === 0;
+  return follows && isHeard && isDone ? leaderSilentMs : null;
+}
+
 /** A leader that has restarted need not wait for the loss of a leader. */
 function electionDueMs(state: RaftState): number {
   return hasLostLeadership(state) ? state.nowMs : state.electionDeadlineMs;

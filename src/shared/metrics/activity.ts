@@ -5,9 +5,21 @@
  * - stream: open streams over HTTP, and calls that wait
  * - member_behind: the leader must bring other members up to date
  * - never_sleeps: EDGETCD_QUIESCE_AFTER is 0
+ * - watcher, replica, lease, task, federation: why a follower does not rest (member/follower_duty.ts)
  */
 export type AwakeReason =
-  'write' | 'read' | 'keepalive' | 'login' | 'stream' | 'member_behind' | 'never_sleeps';
+  | 'write'
+  | 'read'
+  | 'keepalive'
+  | 'login'
+  | 'stream'
+  | 'member_behind'
+  | 'never_sleeps'
+  | 'watcher'
+  | 'replica'
+  | 'lease'
+  | 'task'
+  | 'federation';
 
 /** Whether a member is awake, so that the platform bills its time, and why. */
 export interface Activity {

@@ -1,6 +1,7 @@
 import { Isolate } from '../../../src/testing/platform/isolate.ts';
 
 interface Awake {
+  readonly object: string;
   readonly sinceMs: number;
   readonly forget: () => void;
   holds: number;
@@ -10,28 +11,34 @@ interface Awake {
 export class AwakeTime {
   readonly #awake = new Map<Isolate, Awake>();
   readonly #hold = Isolate.prototype.hold;
-  #pastMs = 0;
+  readonly #pastMs = new Map<string, number>();
 
-  /** @param hasObject false for the isolate of a gateway, whose time is free */
-  constructor(hasObject: (isolate: Isolate) => boolean) {
+  /** @param objectOf undefined for the isolate of a gateway, whose time is free */
+  constructor(objectOf: (isolate: Isolate) => string | undefined) {
     const time = this;
     Isolate.prototype.hold = function (this: Isolate) {
       const release = time.#hold.call(this);
-      return hasObject(this) && !this.isOver ? time.#count(this, release) : release;
+      const object = objectOf(this);
+      return object === undefined || this.isOver ? release : time.#count(this, object, release);
     };
   }
 
-  get ms(): number {
-    const open = [...this.#awake.values()].map(({ sinceMs }) => Date.now() - sinceMs);
-    return open.reduce((sum, ms) => sum + ms, this.#pastMs);
+  /** The time of one object, by default of all. */
+  ms(name?: string): number {
+    const open = [...this.#awake.values()].map(
+      (it) => [it.object, Date.now() - it.sinceMs] as const,
+    );
+    const times = [...this.#pastMs, ...open].filter(([object]) => object === (name ?? object));
+    return times.reduce((sum, [, ms]) => sum + ms, 0);
   }
 
   [Symbol.dispose](): void {
     Isolate.prototype.hold = this.#hold;
   }
 
-  #count(isolate: Isolate, release: () => void): () => void {
+  #count(isolate: Isolate, object: string, release: () => void): () => void {
     const awake = this.#awake.get(isolate) ?? {
+      object,
       sinceMs: Date.now(),
       forget: isolate.whenOver(() => this.#end(isolate)),
       holds: 0,
@@ -51,6 +58,7 @@ export class AwakeTime {
     if (awake === undefined) return;
     this.#awake.delete(isolate);
     awake.forget();
-    this.#pastMs += Date.now() - awake.sinceMs;
+    const { object, sinceMs } = awake;
+    this.#pastMs.set(object, (this.#pastMs.get(object) ?? 0) + Date.now() - sinceMs);
   }
 }

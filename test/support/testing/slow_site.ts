@@ -65,9 +65,9 @@ export class SlowSite {
   readonly #conditions: Conditions;
   readonly #storage = new Map<string, StorageFaults>();
   readonly #peerMs: number;
-  /** The modules of the isolates that have an object. */
-  readonly #members = new WeakSet<WorkerModule>();
-  readonly #awake = new AwakeTime(({ worker }) => this.#members.has(worker));
+  /** The modules of the isolates that have an object, with the object's name. */
+  readonly #members = new WeakMap<WorkerModule, string>();
+  readonly #awake = new AwakeTime(({ worker }) => this.#members.get(worker));
   /** A gateway knows only what it has learnt with its environment. The keys are its options. */
   #gateways = new WeakMap<object, Env>();
   /** That of the first isolate, which serves the requests. */
@@ -138,7 +138,12 @@ export class SlowSite {
 
   /** The time for which the platform would bill the objects. */
   get awakeMs(): number {
-    return this.#awake.ms;
+    return this.#awake.ms();
+  }
+
+  /** The same for one member, such as `m2`. */
+  awakeMsOf(member: string): number {
+    return this.#awake.ms(`edgetcd/${member}`);
   }
 
   sleep(ms: number): Promise<void> {
@@ -246,7 +251,7 @@ export class SlowSite {
         name = ctx.id.name ?? '';
         // An object that was evicted gets the same context again.
         gate ??= slow.#gateOf(ctx);
-        slow.#members.add(module);
+        slow.#members.set(module, name);
         started = slow.startMs > 0 ? slow.sleep(slow.startMs) : null;
         super(ctx, slow.#distant(env, gate, name));
       }
@@ -273,6 +278,14 @@ export class SlowSite {
         },
       });
     }
+    const received: Method = Reflect.get(Member.prototype, 'webSocketMessage');
+    override(EtcdMember.prototype, {
+      // The object stays billed until the gate has let its reply pass.
+      async webSocketMessage(this: object, ...values: unknown[]) {
+        await received.apply(this, values);
+        await gate?.durable;
+      },
+    });
     const module = { default: this.#slowedGateway(worker), EtcdMember } as unknown as WorkerModule;
     this.#gateway ??= module.default;
     return module;
@@ -350,7 +363,14 @@ export class SlowSite {
         if (error) throw error;
         if (gate && [from, object].includes(this.#cutOff)) throw new Error(LOST);
       },
-      opened: (socket) => void (gate && this.#peerSockets.push(new WeakRef(socket))),
+      opened: (socket) => {
+        if (gate === null) return;
+        this.#peerSockets.push(new WeakRef(socket));
+        // An object receives the peer's replies, and the price list does not exempt them.
+        socket.addEventListener('message', () => {
+          this.requests += SOCKET_MESSAGE;
+        });
+      },
       isRefused: () => false,
       passesSockets: false,
     });

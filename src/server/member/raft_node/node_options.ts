@@ -57,6 +57,10 @@ export interface NodeOptions extends CheckpointPolicy {
   readonly settingsChecksum?: number;
   /** Whether clients watch at this member. */
   readonly isAttended?: () => boolean;
+  /** Whether the member has no duty for which a follower keeps its timers. By default it has. */
+  readonly mayRest?: () => boolean;
+  /** Called after each turn of a resting follower, and after the turn that ends the rest. */
+  readonly onRest?: (isResting: boolean) => void;
   /** By default that of a member without neighbours. */
   readonly memory?: MemoryBudget;
   readonly nearestPeers?: RaftOptions['nearestPeers'];

@@ -46,6 +46,11 @@ export class QuorumCheck implements Part {
     return isRecent || this.isSoleVoter;
   }
 
+  /** Whether a client requires a leader. */
+  get isWaitedFor(): boolean {
+    return this.#waiting.request + this.#waiting.watch + this.#waiting.socket > 0;
+  }
+
   /** A client that requires a leader has arrived. Its first check is due at once. */
   checkNow(): void {
     this.#hasNewClient = true;
@@ -61,6 +66,7 @@ export class QuorumCheck implements Part {
   /** Repeats the check for a client. @returns a function that ends this */
   repeatFor(waiting: Waiting): () => void {
     this.#waiting[waiting]++;
+    this.#node.rouse();
     if (waiting !== 'socket' && this.#node.isQuiescent && !this.isSoleVoter) this.#readLater();
     return () => {
       this.#waiting[waiting]--;
@@ -75,8 +81,8 @@ export class QuorumCheck implements Part {
 
   suspend(): void {
     this.#confirmedMs = this.#environment.nowMs();
+    if (!this.isWaitedFor || this.isSoleVoter) return;
     const { request, watch, socket } = this.#waiting;
-    if (request + watch + socket === 0 || this.isSoleVoter) return;
     if (request + watch > 0) this.#readLater();
     if (socket === 0) return;
     const nowMs = this.#environment.wallClockMs();

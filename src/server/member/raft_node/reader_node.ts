@@ -15,6 +15,8 @@ export interface ReaderNode
   > {
   /** A reader proposes only the renewal of a token, and needs no result. */
   propose(request: CommandRequest, timeoutMs: number, done: () => void): void;
+  /** Absent at a replica, which never rests. */
+  readonly rouse?: Node['rouse'];
 }
 
 export interface ReaderEnvironment

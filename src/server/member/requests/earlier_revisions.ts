@@ -17,6 +17,7 @@ export class EarlierRevisions {
   /** Oldest first. They use the clock that no timer holds back. */
   readonly #samples: { readonly atMs: number; readonly revision: number }[] = [];
   #cancelTimer: (() => void) | null = null;
+  #sampledMs = Number.NEGATIVE_INFINITY;
 
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
@@ -27,7 +28,9 @@ export class EarlierRevisions {
   applied({ command }: ApplyResult): void {
     if (!command.idempotency || this.#cancelTimer !== null || this.#isAlone) return;
     // An instance that starts asleep applies its last entries again, and must not stay billed.
-    const delayMs = this.#node.isQuiescent ? 0 : SAMPLE_MS;
+    // Nor must a resting follower, so only a sample that follows another one waits.
+    const leftMs = this.#sampledMs + SAMPLE_MS - this.#environment.nowMs();
+    const delayMs = this.#node.isQuiescent ? 0 : Math.max(0, leftMs);
     this.#cancelTimer = this.#environment.setTimer(
       () => this.#node.guard(() => this.#sample()),
       delayMs,
@@ -54,6 +57,7 @@ export class EarlierRevisions {
   #sample(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
+    this.#sampledMs = this.#environment.nowMs();
     const { revision } = this.#node.machine;
     const count = this.#samples.push({ atMs: this.#environment.databaseClockMs(), revision });
     if (count > REPEAT_MS_MAX / SAMPLE_MS) this.#samples.shift();

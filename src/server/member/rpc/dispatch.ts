@@ -23,7 +23,7 @@ import {
 import { descriptorOf } from '../../../shared/api/protobuf/descriptors.ts';
 import { marshalledSize } from '../../../shared/api/protobuf/message_size.ts';
 import { decodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
-import { limits } from '../../../shared/config.ts';
+import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import { inBackground } from '../../../shared/lib/background.ts';
 import type { ActiveTime } from '../platform/active_time.ts';
 import { awaitElection } from '../raft_node/wake_election.ts';
@@ -236,6 +236,7 @@ export class Dispatcher {
 
   /** See `authenticate` in auth/authenticator.ts. */
   admit(method: Method, context: CallContext, isOpen = false): CallContext | Promise<CallContext> {
+    this.#endRest(method);
     const { access } = this.member.authentication;
     return access.authenticate(method.rule, context, isOpen);
   }
@@ -248,6 +249,13 @@ export class Dispatcher {
   /** The error for the client. Any other than an EtcdError is a defect. */
   known(path: string, error: unknown): EtcdError {
     return error instanceof EtcdError ? error : this.host.unexpected(path, error);
+  }
+
+  /** The node knows of pending reads and writes itself, but not of other calls that wait. */
+  #endRest({ needs }: Method): void {
+    const { node, environment } = this.member;
+    if (needs !== 'quorum') node.rouse?.(requestTimeoutMs(environment.config.electionTimeoutMs));
+    else if (node.wakeElectionMs > 0) node.rouse?.();
   }
 
   /** Most methods need the leader, which a sleeping cluster may have lost. */

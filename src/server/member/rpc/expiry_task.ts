@@ -37,7 +37,6 @@ export class ExpiryTask implements Part {
   constructor(member: RunningMember, schedule: () => Schedule) {
     this.#member = member;
     this.#schedule = schedule;
-    member.watches.onAdded = (isResumed) => this.#watchAdded(isResumed);
   }
 
   applied({ changes, hasEarlierChanges, command }: ApplyResult): void {
@@ -129,7 +128,7 @@ export class ExpiryTask implements Part {
   }
 
   /** The alarm of a sleeping member covers only the watches that it had when it fell asleep. */
-  #watchAdded(isResumed: boolean): void {
+  watchAdded(isResumed: boolean): void {
     const member = this.#member;
     this.#nextMs = null;
     if (isResumed || this.#isCheckingWatches || member.machine.deadlines.count === 0) return;

@@ -21,7 +21,7 @@ function activity({
 }) {
   const raft = { id: 'm1', role: 'leader', lastIndex: 7, progress: new Map(Object.entries(peers)) };
   const server = {
-    node: { isQuiescent, status: { raft } },
+    node: { isQuiescent, status: { raft }, soft: raft },
     requests: { lastMs: { write: NEVER, read: NEVER, keepalive: NEVER, login: NEVER, ...lastMs } },
     environment: { nowMs: () => 100_000, config: { quiesceAfterMs } },
   } as unknown as Server;

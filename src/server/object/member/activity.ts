@@ -1,5 +1,6 @@
 import type { Activity, AwakeReason } from '../../../shared/metrics/activity.ts';
 import type { EtcdServer } from '../../member/etcd_server.ts';
+import { dutyOf } from '../../member/follower_duty.ts';
 import type { StreamEndpoint } from '../../member/streams/stream_endpoint.ts';
 
 /** A request counts as recent for this long, also where the cluster sleeps earlier or never. */
@@ -10,12 +11,14 @@ const RECENT_MS_MIN = 5_000;
  * it served itself; those of others arrive as messages of the leader.
  */
 export function activityOf(
-  { node, requests, environment }: Pick<EtcdServer, 'node' | 'requests' | 'environment'>,
+  server: EtcdServer,
   { lastingCount }: Pick<StreamEndpoint, 'lastingCount'>,
 ): Activity {
+  const { node, requests, environment } = server;
+  const hasTimers = !node.isQuiescent && !node.isResting;
   const reasons: Partial<Record<AwakeReason, number>> = {};
   if (lastingCount > 0) reasons.stream = lastingCount;
-  if (!node.isQuiescent) {
+  if (hasTimers) {
     const { quiesceAfterMs } = environment.config;
     const sinceMs = environment.nowMs() - Math.max(quiesceAfterMs, RECENT_MS_MIN);
     for (const kind of ['write', 'read', 'keepalive', 'login'] as const) {
@@ -24,8 +27,10 @@ export function activityOf(
     const behind = membersBehind(node);
     if (behind > 0) reasons.member_behind = behind;
     if (quiesceAfterMs === 0) reasons.never_sleeps = 1;
+    const duty = node.soft.role === 'follower' ? dutyOf(server) : null;
+    if (duty !== null) reasons[duty] = 1;
   }
-  return { isAwake: !node.isQuiescent || lastingCount > 0, reasons };
+  return { isAwake: hasTimers || lastingCount > 0, reasons };
 }
 
 /** The members that a leader must bring up to date before the cluster can sleep. */

@@ -100,7 +100,8 @@ export class InspectionEndpoint {
     if (!this.#object.isOpen) meter.usage.load();
     const isRunning = this.#object.isOpen && 'server' in status;
     const activity = isRunning ? activityOf(status.server, streams) : ASLEEP;
-    return activity.isAwake
+    // The alarm of a resting follower is only its watchdog.
+    return activity.isAwake || (isRunning && status.server.node.isResting)
       ? activity
       : { ...activity, wakesAtMs: await platform.ctx.storage.getAlarm() };
   }

@@ -31,6 +31,8 @@ export class UsageRecorder {
   readonly #wallClockMs: () => number;
   /** Returns the members for {@link MemberUsage}. Set while the member runs. */
   memberHints: (() => MemberUsage['members']) | null = null;
+  /** Null while the cluster sleeps, or the member does not run. */
+  #awakeSinceMs: number | null = null;
   #history: UsageHistory | null = null;
   /** What this instance had counted when it was last saved. */
   #saved = noCounts();
@@ -71,6 +73,13 @@ export class UsageRecorder {
   /** The object has deleted its rows, and must write none until the next `load`. */
   unload(): void {
     this.#history = null;
+  }
+
+  /** A resting follower has no timer whose end would save its usage when the cluster sleeps. */
+  setQuiescent(isQuiescent: boolean): void {
+    const fallsAsleep = isQuiescent && this.#awakeSinceMs !== null;
+    this.#awakeSinceMs = isQuiescent ? null : (this.#awakeSinceMs ?? this.#nowMs());
+    if (fallsAsleep) this.active.touch();
   }
 
   /** The member has written a line to the log. */
@@ -178,6 +187,12 @@ export class UsageRecorder {
   #becameIdle(): void {
     const history = this.#history;
     if (history === null || this.#isSaveDue) return;
+    if (this.#awakeSinceMs !== null) {
+      // A resting follower is idle after each heartbeat. A short wake must write no row.
+      const dueMs = Math.max(this.#savedMs, this.#awakeSinceMs) + usageLimits.saveMs;
+      if (this.#nowMs() >= dueMs) this.#saveLater(() => this.save());
+      return;
+    }
     const counted = this.#counted();
     const unsaved = difference(counted, this.#saved);
     const isLone = this.#savedMs === Number.NEGATIVE_INFINITY;
