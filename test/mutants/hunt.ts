@@ -4,7 +4,6 @@ import type { Profile } from '../sim/plan.ts';
 import { reportOf } from '../sim/report.ts';
 import { runSeeds, type SeedRange } from '../sim/run.ts';
 import type { RunReport } from '../sim/simulation.ts';
-import { QUICK } from '../support/cases.ts';
 import type { EdgeHunt } from './hunts.ts';
 import { withActive } from './index.ts';
 
@@ -40,9 +39,7 @@ const NEAR_SEEDS: Readonly<Record<string, number>> = {
  * @param size the number of members; null: the seed decides
  */
 export function hunt(profile: Profile, names: readonly string[], size: number | null = null): void {
-  // The rarest mutants may take minutes after a change has moved their seeds.
-  const hunted = names.filter((name) => !QUICK || !(name in NEAR_SEEDS));
-  test.each(hunted)('the simulator reveals %s', async (name) => {
+  test.each(names)('the simulator reveals %s', async (name) => {
     await expose(name, { first: NEAR_SEEDS[name] ?? FIRST_SEED, size, profile });
   });
 }

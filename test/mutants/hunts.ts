@@ -67,6 +67,7 @@ export const SERVICE_HUNTS: Hunts = {
     'lease-expiry-ignores-generation',
     'lease-revoked-in-pieces',
     'lease-reattach-duplicates',
+    'rests-beside-lease',
   ],
   resets: ['lease-checkpoint-ignored', 'keepalive-passes-checkpoint'],
   watches: [
@@ -78,6 +79,7 @@ export const SERVICE_HUNTS: Hunts = {
     'watch-future-gets-old',
     'watch-compact-boundary',
     'watch-split-revision',
+    'rests-beside-watcher',
   ],
   counters: [
     'idempotency-key-ignored',

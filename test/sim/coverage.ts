@@ -95,6 +95,7 @@ export const COVERAGE_KINDS = [
   'disksLost',
   'rebuildsCompared',
   'quiesced',
+  'eventsInARest',
 ] as const;
 
 /** Those that only the profile `edge` produces. */
@@ -129,7 +130,12 @@ export const DEADLINE_KINDS = [
 ] as const;
 
 /** Those that the profile `sleep` must produce. */
-export const SLEEP_KINDS = ['evictions', 'readsInSleep', 'earlyVoteRequests'] as const;
+export const SLEEP_KINDS = [
+  'evictions',
+  'evictionsInARest',
+  'readsInSleep',
+  'earlyVoteRequests',
+] as const;
 
 const ALL_KINDS = [
   ...COVERAGE_KINDS,

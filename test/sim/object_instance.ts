@@ -137,6 +137,10 @@ export abstract class ObjectInstance<Owner extends InstanceOwner = InstanceOwner
     return this.#timers.size === 0 && this.disk.isSynced && this.#backlog.length === 0;
   }
 
+  get hasDeferredWork(): boolean {
+    return this.#deferredUs >= this.world.nowUs;
+  }
+
   /** The output gate: sends once all earlier writes are durable. A dead instance sends nothing. */
   gate(send: () => void): void {
     if (this.alive) this.disk.gate(send);

@@ -20,6 +20,7 @@ import { LockChecker } from './locks.ts';
 import { LogChecker } from './log.ts';
 import { OperationChecker } from './reads.ts';
 import { ReplicaChecker } from './replicas.ts';
+import { checkRest } from './rest.ts';
 import { RoundChecker } from './rounds.ts';
 import { ShownChecker } from './shown.ts';
 import { StateChecker } from './state.ts';
@@ -113,6 +114,7 @@ export class Checkers implements Observer {
     this.configurations.stepped(instance, status);
     this.#rolesChanged(instance, view, status);
     this.#contact.stepped(instance, view, status);
+    checkRest(this.#world, instance);
     this.operations.settle();
     this.watches.settle();
     this.tree.settle();
