@@ -5,7 +5,7 @@ import { loadRelease, type Release } from '../../test/compare/release.ts';
 import { SlowSite } from '../../test/support/testing/slow_site.ts';
 import { KV, KV_INCLUDED } from '../kv_prices.ts';
 import { fixed, type Row, renderMarkdown, whole } from '../table.ts';
-import { CYCLE, SessionApp, type Traffic, sessionSite } from './session_app.ts';
+import { CYCLE, SessionApp, sessionSite, type Traffic } from './session_app.ts';
 
 const TRAFFIC: readonly Traffic[] = [
   ...[0.5, 2, 5, 8, 15, 25, 50].map((rate) => ({ rate })),

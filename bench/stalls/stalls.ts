@@ -9,6 +9,13 @@ const SEEDS = [1, 2, 3];
 const STALLS_PER_MINUTE = 4;
 const LONG_STALL_MS = 24_000;
 const LOCK_SECONDS = [5, 10, 30];
+const SHAPES = [
+  { name: 'one member', members: 1, locks: LOCK_SECONDS },
+  { name: 'three members', members: 3, locks: LOCK_SECONDS },
+  // A lock has a lease, beside which no follower rests.
+  { name: 'three members, no locks', members: 3, locks: [] },
+] as const;
+type Shape = (typeof SHAPES)[number];
 
 interface Run {
   readonly puts: number[];
@@ -36,18 +43,17 @@ export async function measureStalls(
   ];
   for (const checkout of against === null ? [undefined] : [undefined, against]) {
     const release = await releaseOf(checkout);
-    for (const members of [1, 3]) {
-      const size = members === 1 ? 'one member' : 'three members';
-      const name = checkout ? `${size} of the other checkout` : size;
+    for (const shape of SHAPES) {
+      const name = checkout ? `${shape.name} of the other checkout` : shape.name;
       const sum: Run = { puts: [], gets: [], failed: 0, locksLost: 0, requests: 0 };
       const calm: Run = { ...sum, puts: [], gets: [] };
       let gapMs = 0;
       for (const seed of SEEDS) {
         progress(`${name}, seed ${seed}`);
-        await load(release, members, { seed, stallsPerMinute: STALLS_PER_MINUTE }, minutes, sum);
-        gapMs = Math.max(gapMs, await longStall(release, members, seed));
+        await load(release, shape, { seed, stallsPerMinute: STALLS_PER_MINUTE }, minutes, sum);
+        gapMs = Math.max(gapMs, await longStall(release, shape.members, seed));
       }
-      await load(release, members, { seed: 1, stallsPerMinute: 0 }, minutes / 6, calm);
+      await load(release, shape, { seed: 1, stallsPerMinute: 0 }, minutes / 6, calm);
       const requests = [sum.requests / SEEDS.length, 6 * calm.requests];
       rows.push([
         name,
@@ -62,10 +68,10 @@ export async function measureStalls(
   return `${times}\n\n${await measureLocks(await releaseOf(), Math.ceil(minutes / 5))}`;
 }
 
-/** A put and a get in each second, and three locks, each of which is taken again if it is lost. */
+/** A put and a get in each second, and the locks, each of which is taken again if it is lost. */
 function load(
   release: Release,
-  members: number,
+  { members, locks }: Shape,
   conditions: { seed: number; stallsPerMinute: number },
   minutes: number,
   run: Run,
@@ -89,7 +95,7 @@ function load(
       times.push(Date.now() - startMs);
     };
     await etcd.put('key', 'first');
-    await Promise.all(LOCK_SECONDS.map(hold));
+    await Promise.all(locks.map(hold));
     const calls: Promise<void>[] = [];
     const before = slow.requests;
     for (let second = 0; second < 60 * minutes; second++) {
