@@ -22,6 +22,8 @@ const program = (workload: WorkloadName, ...conditions: Partial<Scenario>[]): Sc
 const CHOSEN: readonly Scenario[] = [
   // A page costs only its own rows.
   program('pages', { stored: 2_000, isCold: true }),
+  // A lone put pays for no row of the meter, although each one wakes an evicted member.
+  program('put', { calls: 40, keys: 40, perSecond: 0.02, isCold: true }),
   // The updates of one client do not defeat each other.
   program(
     'update',

@@ -117,3 +117,48 @@ it('a watch keeps its hibernating socket across an upgrade and a rollback', asyn
   }
   expect(versions).toEqual([ETCD_VERSION, MARKED_VERSION]);
 });
+
+it('three members serve large values through a gradual deploy and its rollback', async () => {
+  const miniflare = launchMiniflare({
+    ...{ name: 'edgetcd', modules: true, script: await bundleBoth(), compatibilityDate },
+    bindings: {
+      ...quietBindings,
+      EDGETCD_CONDITIONS: '{}',
+      EDGETCD_FEATURE_DELAY: '',
+      EDGETCD_QUIESCE_AFTER: '',
+      ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
+    },
+    durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
+  });
+  onTestFinished(() => miniflare.dispose());
+  const { origin } = await miniflare.ready;
+  using etcd = new Etcd({ endpoints: [origin], timeoutMs: 60_000 });
+  const { revision } = await etcd.put('large', '');
+  let rounds = 0;
+  /** Enough calls to open the sockets between the members. Each large value crosses in pieces. */
+  const traffic = async () => {
+    for (let i = 0; i < 12; i++) {
+      const value = `${++rounds}`.padEnd(i % 4 === 0 ? 400_000 : 10);
+      await etcd.put('large', value);
+      expect((await etcd.get('large').string()) === value).toBe(true);
+    }
+  };
+  const versions = async () => {
+    const members = ['m1', 'm2', 'm3'].map(async (member) => {
+      const response = await fetch(`${origin}/version`, { headers: { 'x-etcd-endpoint': member } });
+      return response.ok ? ((await response.json()) as { etcdserver: string }).etcdserver : null;
+    });
+    return Promise.all(members);
+  };
+  const seen = new Set<number>();
+  for (const percent of [0, 33, 66, 100, 66, 33, 0]) {
+    const body = JSON.stringify({ variables: NEXT_RELEASE, percent, maxDelayMs: 0 });
+    await Promise.all([traffic(), fetch(origin + DEPLOY_PATH, { method: 'POST', body })]);
+    await expect.poll(versions, { timeout: 30_000 }).not.toContain(null);
+    await traffic();
+    seen.add((await versions()).filter((version) => version === ETCD_VERSION).length);
+  }
+  expect([seen.has(0), seen.has(1) || seen.has(2), seen.has(3)]).toEqual([true, true, true]);
+  // Each put has taken effect once.
+  expect((await etcd.put('large', '')).revision).toBe(revision + rounds + 1);
+});

@@ -13,3 +13,15 @@ test.each([
   });
   expect([verdicts[0], verdicts.at(-1)]).toEqual([false, expected]);
 });
+
+test.each([
+  ['a stream', 30, 9_999, true],
+  ['a stream', 30, 10_000, false],
+  ['a page view', 20, 1_000, false],
+])('%s of %i requests resumes after %i ms with a socket: %s', (_, count, pauseMs, expected) => {
+  let nowMs = 0;
+  const isSteady = steadyTraffic(() => nowMs, 500, 10_000);
+  for (let i = 0; i < count; i++) isSteady();
+  nowMs += pauseMs;
+  expect(isSteady()).toBe(expected);
+});

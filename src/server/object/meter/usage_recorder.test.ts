@@ -103,6 +103,35 @@ describe('the usage of a member', () => {
     expect(Math.abs(new Instance().calls / (bursts * calls) - 1)).toBeLessThan(0.15);
   });
 
+  it('writes few rows for lone puts, whose members are idle before the cluster sleeps', () => {
+    let rows = 0;
+    for (let i = 0; i < 400; i++) {
+      const instance = new Instance();
+      rows += instance.rowsFor(() => {
+        instance.usage.setQuiescent(false);
+        instance.usage.active.touch();
+        instance.metrics.edge.calls.inc();
+        nowMs += 50;
+        instance.usage.setQuiescent(true);
+      });
+    }
+    expect(rows).toBeLessThan(20);
+  });
+
+  it('saves the usage of a resting follower once a minute, and when the cluster sleeps', () => {
+    const follower = new Instance();
+    follower.usage.setQuiescent(false);
+    let rows = 0;
+    for (let heartbeat = 0; heartbeat < 1_500; heartbeat++) {
+      nowMs += 100;
+      follower.call(1);
+      rows += follower.rowsFor(() => follower.usage.active.touch());
+    }
+    expect(rows).toBe(2);
+    follower.usage.setQuiescent(true);
+    expect(new Instance().calls).toBe(1_500);
+  });
+
   it('includes the billed requests to the bucket, which deletions are not', async () => {
     const done = async () => null;
     const bucket = { list: done, put: done, get: done, delete: done } as unknown as BackupBucket;
