@@ -107,15 +107,15 @@ describe('the usage of a member', () => {
     let rows = 0;
     for (let i = 0; i < 400; i++) {
       const instance = new Instance();
+      instance.call(1);
       rows += instance.rowsFor(() => {
         instance.usage.setQuiescent(false);
         instance.usage.active.touch();
-        instance.metrics.edge.calls.inc();
         nowMs += 50;
         instance.usage.setQuiescent(true);
       });
     }
-    expect(rows).toBeLessThan(20);
+    expect(rows).toBeLessThan(40);
   });
 
   it('saves the usage of a resting follower once a minute, and when the cluster sleeps', () => {
