@@ -43,6 +43,7 @@ export class V2Service {
       source: () => member.machine.v2,
       // History is part of the state: if it cannot be read, the member stops.
       soon: (callback) => member.environment.soon(() => member.node.guard(callback)),
+      onAdded: () => member.node.rouse(),
     });
     this.#logins = new V2Logins(member);
     this.keys = new V2Keys(member, this.#storeStats);

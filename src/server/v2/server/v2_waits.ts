@@ -90,7 +90,6 @@ export class V2Waits {
     }
     const { path, recursive, stream, waitIndex } = request;
     checkReadable(machine.v2, user, path, recursive);
-    node.rouse();
     const past: PastEvent[] = [];
     let isOpen = false;
     const spec = { path: treePath(path), recursive, stream, fromIndex: waitIndex };

@@ -33,6 +33,7 @@ export interface V2HubOptions {
   readonly source: () => Pick<V2Reader, 'index' | 'eventAfter'>;
   /** Calls back at the end of the current event. */
   readonly soon: (callback: () => void) => void;
+  readonly onAdded?: () => void;
 }
 
 /**
@@ -68,6 +69,7 @@ export class V2Hub {
     const watcher: Watcher = { ...spec, listener, next, open: true };
     this.#replay(watcher);
     if (watcher.open) this.#add(watcher);
+    this.#options.onAdded?.();
     return () => this.#remove(watcher);
   }
 
