@@ -42,12 +42,14 @@ const HEADING = [
 export async function* measureMonthlyBill(
   against: string | null,
   progress: (text: string) => void,
+  signal: AbortSignal,
 ): AsyncGenerator<string> {
   for (const source of against === null ? ['checkout'] : ['checkout', against]) {
     const release = await loadRelease(source);
     const rows: Row[] = [];
     // An earlier release may take no password with a call.
     for (const traffic of TRAFFIC.filter(({ isByUrl }) => source === 'checkout' || !isByUrl)) {
+      signal.throwIfAborted();
       const one = await monthOf(release, 1, traffic);
       const row = rowOf(traffic, one, await monthOf(release, 3, traffic));
       rows.push(row);
