@@ -82,11 +82,17 @@ export class SessionApp {
     const billedMs = () => members.map((name) => slow.awakeMsOf(name));
     const [startMs, before] = [Date.now(), billedMs()];
     // Independent random times are Poisson arrivals, whose total does not vary.
-    await Promise.all(
-      Array.from({ length: this.#rate * seconds }, (_, i) =>
-        slow.sleep(this.#below(1_000 * seconds)).then(() => this.#call(i % CYCLE)),
-      ),
-    );
+    const arrivals = Array.from({ length: this.#rate * seconds }, (_, i) => ({
+      atMs: startMs + this.#below(1_000 * seconds),
+      place: i % CYCLE,
+    }));
+    const calls: Promise<void>[] = [];
+    // One timer at a time, because each pending one slows the virtual clock down.
+    for (const { atMs, place } of arrivals.sort((a, b) => a.atMs - b.atMs)) {
+      if (atMs > Date.now()) await slow.sleep(atMs - Date.now());
+      calls.push(this.#call(place));
+    }
+    await Promise.all(calls);
     const shares = billedMs().map((ms, i) => (ms - (before[i] ?? 0)) / (Date.now() - startMs));
     return shares.sort((a, b) => b - a);
   }
