@@ -34,6 +34,7 @@ export const NAMED_PAGES: Readonly<Record<string, readonly string[]>> = {
   'operation/older-releases.md': ['#two-histories'],
   'operation/production.md': ['#set-the-secret', '#add-a-bucket'],
   'operation/self-hosted-recovery.md': ['#recovery-without-a-quorum'],
+  'operation/self-hosting.md': ['#migrating-from-etcd'],
   'reference/api.md': ['#methods'],
   'reference/clusters.md': ['#access', '#create-list-and-delete'],
   'reference/configuration.md': ['#configuration'],

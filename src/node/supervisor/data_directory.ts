@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import {
+  accessSync,
   closeSync,
+  constants,
   existsSync,
   fsyncSync,
   mkdirSync,
@@ -11,9 +13,10 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { RestoredMember } from '../../shared/api/backup/restore_step.ts';
 import { StartError, systemCode } from '../common/start_error.ts';
+import { ownerAdvice } from './owner_advice.ts';
 
 /**
  * The decisions of the first start on a data directory, kept in cluster.json. Member ids are
@@ -90,15 +93,18 @@ export class DataDirectory {
 
   /**
    * Creates the directory, accessible only to its owner like etcd's. @returns false if it exists
-   * @throws StartError
+   * @throws StartError, also if this process may not write there
    */
   create(): boolean {
     this.rejectEtcdDirectory();
     try {
-      return mkdirSync(this.path, { recursive: true, mode: 0o700 }) !== undefined;
+      const isNew = mkdirSync(this.path, { recursive: true, mode: 0o700 }) !== undefined;
+      accessSync(this.path, constants.R_OK | constants.W_OK | constants.X_OK);
+      return isNew;
     } catch (error) {
       const code = systemCode(error) ?? String(error);
-      throw new StartError(`cannot create the data directory ${this.path}: ${code}`);
+      const problem = `cannot create or write the data directory ${this.path}: ${code}`;
+      throw new StartError(problem + ownerAdvice(code, this.path));
     }
   }
 
@@ -266,7 +272,8 @@ export class DataDirectory {
     const database = join(this.path, 'member', 'snap', 'db');
     throw new StartError(
       `${this.path} is a data directory of etcd. Choose another --data-dir, which begins empty, or ` +
-        'bring the keys along, once etcd is stopped:\n' +
+        'bring the keys along, once etcd is stopped. For one member of a cluster, or a container, ' +
+        'see docs/operation/self-hosting.md#migrating-from-etcd. For a local cluster:\n' +
         `  npm run restore -- --snapshot ${database} --skip-hash-check --data-dir ${this.path}-restored\n` +
         `  npm start -- --data-dir ${this.path}-restored`,
     );
@@ -289,8 +296,10 @@ export class DataDirectory {
     try {
       return readdirSync(this.path).filter((name) => !OF_VOLUME.includes(name));
     } catch (error) {
-      if (systemCode(error) === 'ENOENT') return [];
-      throw new StartError(`data-dir "${this.path}" could not be read: ${systemCode(error)}`);
+      const code = systemCode(error);
+      if (code === 'ENOENT') return [];
+      const problem = `data-dir "${this.path}" could not be read: ${code}`;
+      throw new StartError(problem + ownerAdvice(code, this.path));
     }
   }
 
@@ -337,7 +346,8 @@ function readIfExists(path: string): string | null {
     return readFileSync(path, 'utf8');
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return null;
-    throw new StartError(`cannot read ${path}: ${systemCode(error) ?? String(error)}`);
+    const code = systemCode(error) ?? String(error);
+    throw new StartError(`cannot read ${path}: ${code}${ownerAdvice(code, dirname(path))}`);
   }
 }
 

@@ -11,6 +11,7 @@ import {
 import { join } from 'node:path';
 import { messageOf, systemCode } from '../common/start_error.ts';
 import { DATABASES } from './data_directory.ts';
+import { ownerAdvice } from './owner_advice.ts';
 
 /** Why a member cannot run on its directory, as text for the operator. */
 export interface DiskFault {
@@ -52,7 +53,8 @@ export function findDiskFault(directory: string, freeBytesMin = 0): DiskFault | 
     const code = systemCode(error) ?? messageOf(error);
     if (code === 'ENOSPC' || code === 'EDQUOT')
       return full(directory, Math.max(freeBytesMin, MEBIBYTE));
-    return temporary(`${directory} cannot be written (${code})`, 'when it can');
+    const when = `when it can${ownerAdvice(code, directory)}`;
+    return temporary(`${directory} cannot be written (${code})`, when);
   }
 }
 
