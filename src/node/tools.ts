@@ -50,13 +50,21 @@ export async function toolDirectory(tool: Tool): Promise<string> {
   if (isCheckout) return rootDirectory;
   const version = EDGETCD_TOOLS[tool];
   // Any wrangler has the commands. workerd must not be older than the Worker's compatibility date.
-  const own = directoryWith(tool, (found) => tool === 'wrangler' || found === version);
+  const fits = (found: string): boolean => tool === 'wrangler' || found === version;
+  const own =
+    directoryWith(tool, fits, process.cwd()) ??
+    // The Docker image has workerd inside the package, and a container may work in any directory.
+    (tool === 'workerd' ? directoryWith(tool, fits, packageDirectory) : null);
   return own ?? (await installed(tool, version, REASONS[tool]));
 }
 
-/** The nearest directory, from the working directory up, whose node_modules has the package. */
-function directoryWith(name: string, fits: (version: string) => boolean): string | null {
-  for (let at = process.cwd(); ; at = dirname(at)) {
+/** The nearest directory, from `start` up, whose node_modules has the package. */
+function directoryWith(
+  name: string,
+  fits: (version: string) => boolean,
+  start: string,
+): string | null {
+  for (let at = start; ; at = dirname(at)) {
     const path = join(at, 'node_modules', name, 'package.json');
     if (existsSync(path)) {
       const { version } = JSON.parse(readFileSync(path, 'utf8')) as { version: string };
