@@ -1,4 +1,4 @@
-# A member, or a proxy: docker-compose.yml says which. See docs/operation/self-hosting.md.
+# A member with etcd's commands, or a proxy. See docs/operation/self-hosting.md.
 FROM node:24-bookworm-slim AS build
 
 WORKDIR /build
@@ -17,15 +17,20 @@ RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates
 
 WORKDIR /opt/edgetcd
 COPY --from=build /image .
+# A new named volume gets the owner of its folder. Files written for etcd often use the last two.
 RUN ln -s /opt/edgetcd/dist/cli/edgetcd.js /usr/local/bin/edgetcd \
-  && install -d -o node -g node -m 0700 /var/lib/edgetcd
+  && ln -s edgetcd /usr/local/bin/etcdctl \
+  && ln -s /opt/edgetcd/bin/* /usr/local/bin/ \
+  && install -d -o node -g node -m 0700 /var/lib/edgetcd /etcd-data /var/lib/etcd
 
+# Not ETCD_DATA_DIR and the like, because a member refuses a flag beside its variable.
 ENV NODE_ENV=production \
   NPM_CONFIG_UPDATE_NOTIFIER=false \
-  ETCD_DATA_DIR=/var/lib/edgetcd \
-  ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 \
-  ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380
+  EDGETCD_IMAGE_DATA_DIR=/var/lib/edgetcd \
+  EDGETCD_IMAGE_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 \
+  EDGETCD_IMAGE_LISTEN_PEER_URLS=http://0.0.0.0:2380
 USER node
 VOLUME /var/lib/edgetcd
 EXPOSE 2379 2380
-CMD ["npm", "run", "member"]
+ENTRYPOINT ["edgetcd-entrypoint"]
+CMD ["etcd"]

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // Copies what the Docker image needs to a directory: `node src/build/image.mjs <directory>`. That
-// is the built package, workerd, and the npm scripts of the program `edgetcd`.
-import { chmodSync, cpSync, readFileSync, writeFileSync } from 'node:fs';
+// is the built package, workerd, the shell scripts, and the npm scripts of the program `edgetcd`.
+import { chmodSync, cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -16,7 +16,10 @@ const { devDependencies, scripts, ...manifest } = JSON.parse(
 const program = manifest.bin.edgetcd;
 
 cpSync(join(root, 'dist'), join(image, 'dist'), { recursive: true });
-chmodSync(join(image, program), 0o755);
+cpSync(join(root, 'contrib/docker'), join(image, 'bin'), { recursive: true });
+// A checkout on Windows has no executable files.
+const shellScripts = readdirSync(join(image, 'bin')).map((name) => join('bin', name));
+for (const file of [program, ...shellScripts]) chmodSync(join(image, file), 0o755);
 
 // The package workerd finds the executable in the package for this platform, and has a copy in bin.
 const require = createRequire(import.meta.url);

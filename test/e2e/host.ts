@@ -19,10 +19,19 @@ export class Host {
   readonly url: string;
   readonly #command: string;
   readonly #environment: Environment;
+  readonly #directory: string;
   #child: ChildProcess | null = null;
   #output = '';
 
-  constructor(command: string, environment: Environment, url: string, home: string) {
+  /** @param directory where the commands run */
+  constructor(
+    command: string,
+    environment: Environment,
+    url: string,
+    home: string,
+    directory = root,
+  ) {
+    this.#directory = directory;
     this.url = url;
     this.#command = command;
     const path = `${dirname(process.execPath)}${delimiter}${process.env['PATH']}`;
@@ -38,7 +47,7 @@ export class Host {
   start(): void {
     const [program = '', ...args] = this.#command.split(' ');
     const child = spawn(basename(program), args, {
-      cwd: root,
+      cwd: this.#directory,
       env: this.#environment,
       stdio: ['ignore', 'pipe', 'pipe'],
       // A process group of its own, so that the test can kill all its processes, as for a container
@@ -95,7 +104,11 @@ export class Host {
 
   /** Runs another command in the same environment. @returns its exit code */
   async run([program = '', ...args]: readonly string[]): Promise<number | null> {
-    const child = spawn(program, args, { cwd: root, env: this.#environment, stdio: 'ignore' });
+    const child = spawn(program, args, {
+      cwd: this.#directory,
+      env: this.#environment,
+      stdio: 'ignore',
+    });
     await once(child, 'close');
     return child.exitCode;
   }

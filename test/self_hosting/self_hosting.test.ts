@@ -7,8 +7,10 @@ import { readMemberCommandLine } from '../../src/cli/local/member_options.ts';
 import { readProxyOptions } from '../../src/cli/local/proxy_options.ts';
 import { memberConfig } from '../../src/server/settings/member_config.ts';
 import { must } from '../../src/shared/lib/assert.ts';
+import { variableOf } from '../../src/shared/lib/flags.ts';
 import { isInstalled } from '../support/node/installed.ts';
 import { readCompose } from './compose_file.ts';
+import { argumentsOf, lastStage, readDockerfile, variablesOf } from './docker_file.ts';
 import { environmentOf, readEnvironment, readUnit, valuesOf } from './unit_file.ts';
 
 /** Checks the files for self-hosting; test/e2e runs their commands. */
@@ -82,16 +84,13 @@ describe('docker-compose.yml', () => {
 });
 
 describe('the Dockerfile', () => {
-  const lines = read('Dockerfile').replaceAll('\\\n', ' ').split('\n');
-  const instructions = lines
-    .filter((line) => line.trim() !== '' && !line.startsWith('#'))
-    .map((line) => /^([A-Z]+)\s+(.+)$/.exec(line)?.slice(1) ?? [line, '']);
-  const of = (name: string) =>
-    instructions.flatMap(([known, rest = '']) => (known === name ? [rest] : []));
+  const instructions = readDockerfile(read('Dockerfile'));
+  const of = (name: string) => argumentsOf(instructions, name);
+  const image = variablesOf(instructions);
 
   test('contains only known instructions', () => {
-    const known = /^(FROM|WORKDIR|COPY|RUN|ENV|USER|VOLUME|EXPOSE|CMD)$/;
-    expect(instructions.filter(([name = '']) => !known.test(name))).toEqual([]);
+    const known = /^(FROM|WORKDIR|COPY|RUN|ENV|USER|VOLUME|EXPOSE|ENTRYPOINT|CMD)$/;
+    expect(instructions.filter(([name]) => !known.test(name))).toEqual([]);
     expect(instructions[0]?.[0]).toBe('FROM');
   });
 
@@ -100,27 +99,58 @@ describe('the Dockerfile', () => {
     const { engines } = JSON.parse(read('package.json')) as { engines: { node: string } };
     expect(major).toBeGreaterThanOrEqual(Number(/\d+/.exec(engines.node)?.[0]));
     expect(of('USER')).toEqual(['node']);
-    expect(JSON.parse(of('CMD')[0] ?? '')).toEqual(['npm', 'run', 'member']);
   });
 
   test('ends with a stage that has only what the build has prepared', () => {
-    const last = instructions.slice(instructions.findLastIndex(([name]) => name === 'FROM'));
+    const last = lastStage(instructions);
     expect(last.filter(([name]) => name === 'COPY')).toEqual([['COPY', '--from=build /image .']]);
-    expect(last.filter(([name, rest]) => name === 'RUN' && /\bnpm\b/.test(rest ?? ''))).toEqual([]);
+    expect(last.filter(([name, rest]) => name === 'RUN' && /\bnpm\b/.test(rest))).toEqual([]);
     expect(of('RUN')).toContain('node src/build/build.mjs && node src/build/image.mjs /image');
   });
 
   test('exposes the ports on which the member listens', () => {
-    const variables = (of('ENV')[0] ?? '')
-      .trim()
-      .split(/\s+/)
-      .map((each) => each.split('='));
-    const environment = Object.fromEntries(variables) as Record<string, string>;
-    const advertised = { ETCD_ADVERTISE_CLIENT_URLS: 'http://host:2379' };
-    const { options } = memberOf({ ...environment, ...advertised });
+    const { options } = memberOf(image);
     expect(of('VOLUME')).toEqual([options.dataDir]);
     const listeners = [...options.clientListeners, ...options.peerListeners];
     expect(of('EXPOSE')).toEqual([listeners.map((at) => 'port' in at && at.port).join(' ')]);
+  });
+
+  test('gives a member without settings no complaint, no secret and no open door', () => {
+    const { options, settings } = memberOf(image);
+    expect([...options.notes, ...settings.notes]).toEqual([]);
+    expect(options.variables['ETCD_ADVERTISE_CLIENT_URLS']).toBe('http://127.0.0.1:2379');
+    expect(options.variables).not.toHaveProperty('ALLOW_NONE_AUTHENTICATION');
+    const cluster = 'default=http://localhost:2380,m2=http://m2:2380';
+    expect(() => memberOf({ ...image, ETCD_INITIAL_CLUSTER: cluster })).toThrow('PEER_SECRET');
+  });
+
+  test.each([
+    ['data-dir', '/data', { dataDir: '/data' }],
+    ['listen-client-urls', 'http://10.0.0.1:1', { clientListeners: [{ port: 1 }] }],
+    ['listen-peer-urls', 'http://10.0.0.1:2', { peerListeners: [{ port: 2 }] }],
+  ])('has a default for --%s, which the flag or its variable overrides', (flag, value, wanted) => {
+    const argv = [`--${flag}`, value];
+    const withVariable = { ...image, [variableOf(flag)]: value };
+    expect(readMemberCommandLine(argv, image)).toMatchObject(wanted);
+    expect(readMemberCommandLine([], withVariable)).toMatchObject(wanted);
+    expect(() => readMemberCommandLine(argv, withVariable)).toThrow('conflicting environment');
+  });
+
+  test('has no default for a variable that the user has emptied', () => {
+    const { options } = memberOf({ ...image, ETCD_LISTEN_PEER_URLS: '' });
+    expect(options.peerListeners).toEqual([{ host: '127.0.0.1', port: 2380 }]);
+  });
+
+  test('asks a user who listens on all addresses for the URL to advertise, as etcd does', () => {
+    const argv = ['--listen-client-urls', 'http://0.0.0.0:2379'];
+    expect(() => readMemberCommandLine(argv, image)).toThrow('--advertise-client-urls is required');
+  });
+
+  test('lets a proxy listen on all addresses, unless its flag says otherwise', () => {
+    const proxyOf = (...argv: string[]) =>
+      readProxyOptions(['--endpoints=m1:2379', ...argv], image);
+    expect(proxyOf()).toMatchObject({ listen: [{ host: '0.0.0.0', port: 2379 }], notes: [] });
+    expect(proxyOf('--listen-client-urls=http://10.0.0.1:1').listen).toMatchObject([{ port: 1 }]);
   });
 });
 

@@ -16,6 +16,13 @@ import { withKeyFiles } from './key_files.ts';
 /** Variables that reach a member: etcd's settings, those of edgetcd, and secrets. */
 const MEMBER_VARIABLES = /^(ETCD|EDGETCD)_|^(PEER_SECRET|ALLOW_NONE_AUTHENTICATION)$/;
 
+/** The variables in which the Dockerfile sets the defaults of the image, by flag. */
+const IMAGE_DEFAULTS = {
+  'data-dir': 'EDGETCD_IMAGE_DATA_DIR',
+  'listen-client-urls': 'EDGETCD_IMAGE_LISTEN_CLIENT_URLS',
+  'listen-peer-urls': 'EDGETCD_IMAGE_LISTEN_PEER_URLS',
+};
+
 /**
  * An empty variable counts as not set, as in etcd, except for `ALLOW_NONE_AUTHENTICATION`: if that
  * counted as not set, a cluster on loopback would serve every client.
@@ -23,6 +30,7 @@ const MEMBER_VARIABLES = /^(ETCD|EDGETCD)_|^(PEER_SECRET|ALLOW_NONE_AUTHENTICATI
 function isMemberVariable(entry: [string, string | undefined]): entry is [string, string] {
   const [name, value] = entry;
   if (!MEMBER_VARIABLES.test(name) || value === undefined) return false;
+  if (Object.values(IMAGE_DEFAULTS).includes(name)) return false;
   return value !== '' || name === 'ALLOW_NONE_AUTHENTICATION';
 }
 
@@ -55,7 +63,8 @@ export function readEtcdCommandLine(
   const ours = Object.entries(environment).filter(isMemberVariable);
   const path = pathOfFile(command, argv, environment);
   if (path === null) {
-    const line = new CommandLine(command, argv, { values: environment, file: null });
+    const given = { values: environment, file: null, defaults: IMAGE_DEFAULTS };
+    const line = new CommandLine(command, argv, given);
     const variables = { ...Object.fromEntries(ours), ...line.variables };
     return { line, variables: withKeyFiles(line, variables) };
   }

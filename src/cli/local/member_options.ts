@@ -146,7 +146,7 @@ export function readMemberCommandLine(
     onLoopback ||
     (tls !== null && forClients.every((at) => isLocal(at) || isVerified(at, tls.clients)));
   const isOnAllAddresses = clientListeners.some((at) => 'host' in at && isOnAll(at.host));
-  if (!line.has('advertise-client-urls') && isOnAllAddresses) {
+  if (line.has('listen-client-urls') && !line.has('advertise-client-urls') && isOnAllAddresses) {
     line.refuse('--advertise-client-urls is required when --listen-client-urls is set explicitly');
   }
   const settings: Record<string, string> = {

@@ -27,6 +27,8 @@ export interface Variables {
    * ignored.
    */
   readonly file: string | null;
+  /** The variables that hold defaults, by flag. The flag and its own variable override them. */
+  readonly defaults?: Readonly<Record<string, string>>;
 }
 
 /** The command line is invalid: one line for each problem, and how to print the help text. */
@@ -73,6 +75,7 @@ export class CommandLine {
   readonly #command: Command;
   readonly #flags: ReadonlyMap<string, Flag>;
   readonly #given = new Map<string, Given>();
+  readonly #defaults = new Map<string, Given>();
   readonly #problems: string[];
 
   /** @param variables settings from the environment or a file */
@@ -119,9 +122,9 @@ export class CommandLine {
     return this.optional(flag, read) ?? read(this.#flags.get(flag)?.fallback ?? '');
   }
 
-  /** Like `value`, but null if the flag is not set. */
+  /** Like `value`, but null if the flag is not set and no variable holds a default for it. */
   optional<T>(flag: string, read: (text: string) => T): T | null {
-    const given = this.#given.get(flag);
+    const given = this.#given.get(flag) ?? this.#defaults.get(flag);
     if (given === undefined) return null;
     const { text, name } = given;
     if (text === '') return null;
@@ -178,11 +181,15 @@ export class CommandLine {
   }
 
   /** As in etcd, a flag and its variable must not both be set, because one would be ignored. */
-  #takeVariables(flags: readonly Flag[], { values, file }: Variables): void {
+  #takeVariables(flags: readonly Flag[], { values, file, defaults }: Variables): void {
     for (const { flag, isOwn } of flags) {
       const variable = variableOf(flag);
       const text = values[variable];
-      if (!text || isOwn) continue;
+      if (isOwn) continue;
+      const name = defaults?.[flag];
+      // An empty variable turns the default off, as it turns off any other variable of an image.
+      if (name && text === undefined) this.#defaults.set(flag, { text: values[name] ?? '', name });
+      if (!text) continue;
       if (this.#given.has(flag)) {
         this.refuse(
           `conflicting environment variable "${variable}" is shadowed by corresponding ` +
