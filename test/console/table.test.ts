@@ -1,4 +1,4 @@
-import type { Page } from 'playwright-core';
+import type { Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { records } from '../../src/client/records/index.ts';
 import { blocksOf, read } from '../manual/markdown.ts';
@@ -152,6 +152,68 @@ it("warns before an edit of an indexed record, with the manual's example", async
   await expectNoObstacles(page);
   await page.getByRole('button', { name: 'Save' }).click();
   await page.getByText('Saved', { exact: true }).waitFor();
+});
+
+it('warns before it deletes an indexed record, or a folder of them', async () => {
+  const page = await visit('#/keys?key=users/id/u103');
+  const dialog = page.getByRole('dialog');
+  const warning = dialog.getByRole('alert').getByText('(email, plan, tag)');
+  await allowEditing(page);
+  await page.getByRole('button', { name: 'Delete folder' }).click();
+  await warning.waitFor();
+  await dialog.getByRole('button', { name: 'Cancel' }).click();
+  await page.getByRole('button', { name: 'Delete the key' }).click();
+  await warning.waitFor();
+  await expectNoObstacles(page);
+  expect(await site.etcd.get('users/id/u103')).not.toBeNull();
+  await dialog.getByRole('button', { name: 'Delete' }).click();
+  await page.getByText('There is no such key.').waitFor();
+  // The folder of the whole collection takes the index keys along.
+  await page.goto(`${site.url}#/keys?prefix=users/`);
+  await page.getByRole('option', { name: 'by-email/' }).waitFor();
+  await page.getByRole('button', { name: 'Delete folder' }).click();
+  await dialog.getByRole('button', { name: 'Delete' }).click({ trial: true });
+  expect(await dialog.getByRole('alert').count()).toBe(0);
+});
+
+it('warns before it imports an indexed record', async () => {
+  const page = await visit('#/keys');
+  const dialog = page.getByRole('dialog');
+  await allowEditing(page);
+  const warningsFor = async (keys: Record<string, string>): Promise<string[]> => {
+    const buffer = Buffer.from(JSON.stringify(keys));
+    await page.locator('[type=file]').setInputFiles({ name: 'a.json', mimeType: '', buffer });
+    await dialog.getByRole('button', { name: 'Import' }).click({ trial: true });
+    const warnings = await dialog.getByRole('alert').allInnerTexts();
+    await dialog.getByRole('button', { name: 'Cancel' }).click();
+    return warnings;
+  };
+  const plain = { 'a/b': '1', 'notes/id/1': '1' };
+  expect(await warningsFor(plain)).toEqual([]);
+  expect(await warningsFor({ ...plain, 'users/id/new': '1' })).toEqual([
+    expect.stringContaining('users/ (email, plan, tag)'),
+  ]);
+});
+
+it('shows eleven entries of a long list on a phone, and gives a table what a short one leaves', async () => {
+  const keys = Array.from({ length: 14 }, (_, i) => [`both/f${i}/a`, `both/k${i}`]).flat();
+  await Promise.all(keys.map((key) => site.etcd.put(key, '1')));
+  const page = await visit('#/keys?prefix=both/');
+  await page.setViewportSize(PHONE);
+  const isInView = (locator: Locator): Promise<boolean> =>
+    locator.evaluate((element) => {
+      const { x, y, width, height } = element.getBoundingClientRect();
+      return element.contains(
+        element.ownerDocument.elementFromPoint(x + width / 2, y + height / 2),
+      );
+    });
+  await page.getByText('14 rows').waitFor();
+  expect(await isInView(page.getByRole('option').nth(10))).toBe(true);
+  expect(await isInView(page.getByRole('heading', { name: 'both/' }))).toBe(true);
+  await page.goto(`${site.url}#/keys?prefix=orders/`);
+  await page.getByText('3 entries').waitFor();
+  expect(await isInView(page.getByRole('rowheader', { name: 'o107' }))).toBe(true);
+  expect(await isInView(page.getByText('50 rows'))).toBe(true);
 });
 
 // It is the last test, because it leaves authentication on.

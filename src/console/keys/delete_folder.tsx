@@ -1,4 +1,5 @@
 import { useEffect } from 'preact/hooks';
+import { indexWarning } from '../../browse/collections/indexes.ts';
 import { keysWith } from '../../browse/keys.ts';
 import { Recovery } from '../changes/plan.ts';
 import { client, problemOf } from '../connection.ts';
@@ -8,6 +9,7 @@ import { notify } from '../ui/notices.tsx';
 import { Bytes, counted } from '../ui/text.tsx';
 import { notifySkipped } from '../write_with_undo.ts';
 import type { Folder } from './folder.ts';
+import { useIndexWarning } from './use_index_warning.tsx';
 
 interface Props {
   readonly folder: Folder;
@@ -21,6 +23,10 @@ export function DeleteFolder({ folder, close }: Props) {
   useEffect(() => {
     if (keyCount === null) folder.readMore();
   }, []);
+  const { isDone, notice } = useIndexWarning(
+    (etcd) => indexWarning(etcd, prefix, 'delete'),
+    folder,
+  );
   const isAll = prefix.length === 0;
   const keys = keysWith(prefix);
   return (
@@ -28,6 +34,7 @@ export function DeleteFolder({ folder, close }: Props) {
       title="Delete folder"
       action="Delete"
       isDangerous
+      isReady={isDone}
       run={async (etcd) => {
         const attributes = attributeKeys.size;
         const { deleted, header } = await etcd.call('/v3/kv/deleterange', keys);
@@ -56,6 +63,7 @@ export function DeleteFolder({ folder, close }: Props) {
         )}
         . The history keeps them until the next compaction.
       </p>
+      {notice}
     </ActionDialog>
   );
 }

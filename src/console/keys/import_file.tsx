@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import { importWarning } from '../../browse/collections/indexes.ts';
 import { type Planned, plan, planParts, previewParts } from '../../browse/import/plan.ts';
 import { type KeyFile, readKeyFile } from '../../browse/import/read_file.ts';
 import { ImportError, type ImportOptions, OPTIONS } from '../../browse/import/source.ts';
@@ -14,6 +15,7 @@ import { notify } from '../ui/notices.tsx';
 import { Bytes, counted, number } from '../ui/text.tsx';
 import { useData } from '../ui/use_data.ts';
 import { writeProblemOf, writeWithUndo } from '../write_with_undo.ts';
+import { useIndexWarning } from './use_index_warning.tsx';
 
 interface Props {
   readonly file: File;
@@ -29,6 +31,10 @@ export function ImportFile({ file, prefix, close }: Props) {
   const [progress, setProgress] = useState('');
   const read = useKeyFile(file, options, isInFolder ? prefix : undefined);
   const keys = read instanceof Error ? null : read;
+  const { isDone, notice } = useIndexWarning(
+    async (etcd, signal) => keys && importWarning(etcd, keys.parts(), signal),
+    keys,
+  );
   const run = async (etcd: Etcd): Promise<null> => {
     await importKeys(etcd, keys as KeyFile, setProgress).finally(() => setProgress(''));
     close();
@@ -38,11 +44,12 @@ export function ImportFile({ file, prefix, close }: Props) {
     <ActionDialog
       title={`Import ${file.name}`}
       action="Import"
-      isReady={!!keys}
+      isReady={keys !== null && isDone}
       {...{ run, close }}
     >
       {read === null && <p>Reading…</p>}
       {keys !== null && <Facts keys={keys} />}
+      {notice}
       {keys !== null && <Preview keys={keys} />}
       {read instanceof Error && (
         <p class="error" role="alert">

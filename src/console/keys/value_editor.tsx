@@ -9,12 +9,10 @@ import type { TextEditor } from '../editor/editor.ts';
 import { TextPane } from '../editor/text_pane.tsx';
 import { brokenJson, indentJson, jsonFault } from '../ui/format.ts';
 import { notify } from '../ui/notices.tsx';
-import { Problem } from '../ui/screen.tsx';
 import { number } from '../ui/text.tsx';
-import { useData } from '../ui/use_data.ts';
 import { writeProblemOf, writeWithUndo } from '../write_with_undo.ts';
 import { draftOf, keepDraft } from './drafts.ts';
-import { IndexWarning } from './index_warning.tsx';
+import { useIndexWarning } from './use_index_warning.tsx';
 
 interface Props {
   readonly name: Uint8Array;
@@ -23,16 +21,12 @@ interface Props {
   readonly close: () => void;
 }
 
-/** The editor waits for the warning about indexes, so that nothing is saved ahead of it. */
 export function ValueEditor(props: Props) {
-  const { value, problem, reload } = useData(async (etcd) => ({
-    warning: await indexWarning(etcd, props.name),
-  }));
-  if (value === null) return problem === null ? null : <Problem text={problem} retry={reload} />;
+  const { isDone, notice } = useIndexWarning((etcd) => indexWarning(etcd, props.name));
   return (
     <>
-      {value.warning !== null && <IndexWarning text={value.warning} />}
-      <Editor {...props} />
+      {notice}
+      {isDone && <Editor {...props} />}
     </>
   );
 }

@@ -16,4 +16,6 @@ export const consoleLimits = {
   rereadMs: 1_000,
   /** How many folders of a key are tried as its collection. Each try is a request. */
   nestingMax: 4,
+  /** How many collections of an imported file are checked for indexes. Each takes a request. */
+  importedCollectionsMax: 100,
 } as const;
