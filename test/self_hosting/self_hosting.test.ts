@@ -136,6 +136,10 @@ describe('the Dockerfile', () => {
     expect(() => readMemberCommandLine(argv, withVariable)).toThrow('conflicting environment');
   });
 
+  test('keeps the data in the volume if a script leaves the flag empty', () => {
+    expect(readMemberCommandLine(['--data-dir='], image).dataDir).toBe(of('VOLUME')[0]);
+  });
+
   test('has no default for a variable that the user has emptied', () => {
     const { options } = memberOf({ ...image, ETCD_LISTEN_PEER_URLS: '' });
     expect(options.peerListeners).toEqual([{ host: '127.0.0.1', port: 2380 }]);

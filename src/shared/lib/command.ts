@@ -124,7 +124,7 @@ export class CommandLine {
 
   /** Like `value`, but null if the flag is not set and no variable holds a default for it. */
   optional<T>(flag: string, read: (text: string) => T): T | null {
-    const given = this.#given.get(flag) ?? this.#defaults.get(flag);
+    const given = (this.has(flag) ? this.#given : this.#defaults).get(flag);
     if (given === undefined) return null;
     const { text, name } = given;
     if (text === '') return null;
