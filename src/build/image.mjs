@@ -10,10 +10,11 @@ const COMMANDS = ['start', 'member', 'proxy', 'grpc-proxy', 'cluster', 'snapshot
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const [image] = process.argv.slice(2);
-const { devDependencies, scripts, ...manifest } = JSON.parse(
+// With `bin`, `npx edgetcd` would install this package again, which the image's user may not do.
+const { bin, devDependencies, scripts, ...manifest } = JSON.parse(
   readFileSync(join(root, 'package.json'), 'utf8'),
 );
-const program = manifest.bin.edgetcd;
+const program = bin.edgetcd;
 
 cpSync(join(root, 'dist'), join(image, 'dist'), { recursive: true });
 cpSync(join(root, 'contrib/docker'), join(image, 'bin'), { recursive: true });

@@ -105,6 +105,13 @@ test('a member without settings uses the volume, and downloads nothing in any wo
   expect(exec('etcd --version').stdout).toMatch(/^edgetcd .*, compatible with etcd/);
 });
 
+test('`npx edgetcd`, which the messages name, runs the command without an installation', () => {
+  const variables = { npm_config_prefix: dirname(bin), npm_config_offline: 'true' };
+  const { stdout } = exec('edgetcd-entrypoint npx edgetcd member --help', variables);
+  expect(stdout).toContain('--data-dir');
+  expect(existsSync(join(folder, '.npm/_npx'))).toBe(false);
+});
+
 test.each([
   ['is not writable', 0o555, ''],
   ['is not readable', 0o000, ''],
