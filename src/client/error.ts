@@ -152,7 +152,12 @@ export function clientClosed(outcome: Outcome = 'none'): EtcdError {
 
 /** The server at the endpoint does not speak etcd's protocol. A retry does not help. */
 export function notEtcd(url: string, cause: unknown, httpStatus = 200): EtcdError {
-  const text = `${url} does not respond like an etcd server (${reasonOf(cause)}): check the option endpoints`;
+  const reason = reasonOf(cause);
+  // Cloudflare's response to a Worker that calls another one of its account by URL.
+  const remedy = reason.includes('error code: 1042')
+    ? 'give this Worker the compatibility flag global_fetch_strictly_public, or use a service binding'
+    : 'check the option endpoints';
+  const text = `${url} does not respond like an etcd server (${reason}): ${remedy}`;
   return Object.assign(new EtcdError(Code.unimplemented, text, 'none', { cause }), { httpStatus });
 }
 

@@ -100,3 +100,8 @@ it('a watch ends when the server is gone for good', async () => {
     httpStatus: 410,
   });
 });
+
+it("Cloudflare's error 1042 names its remedy, and not the endpoint", async () => {
+  using etcd = new Servers({ a: () => new Response('error code: 1042', { status: 404 }) }).open();
+  await expect(etcd.get('a')).rejects.toThrow(/1042.*global_fetch_strictly_public.*binding$/);
+});
