@@ -263,6 +263,8 @@ export const limits = {
   authTokenSharedPart: 0.1,
   /** A token is a name, two numbers and a signature. */
   authTokenCharsMax: 4_096,
+  /** A browser keeps a preflight so long. A page that ETCD_CORS drops can write until then. */
+  preflightSeconds: 600,
   /** Nothing limits the guesses at the owner's route. So many hex digits have 128 bits. */
   ownerSecretCharsMin: 32,
   /** How often a leader removes expired tokens. */

@@ -109,6 +109,19 @@ describe('responses of the gateway itself', () => {
     expect(members.seen).toEqual([]);
   });
 
+  it.each([
+    ['/v3/kv/range', 'authorization'],
+    ['/v3/kv/put', 'idempotency-key'],
+    ['/v3/keys/a', 'if-match'],
+    ['/etcdserverpb.KV/Range', 'content-type'],
+    ['/v2/keys/a', 'authorization'],
+    ['/clusters/a/v3/keys/a', 'if-match'],
+  ])('lets a browser keep the preflight of %s', async (path, asked) => {
+    const headers = { 'access-control-request-headers': asked };
+    const response = await new FakeMembers().fetch(path, { method: 'OPTIONS', headers });
+    expect(response.headers.get('access-control-max-age')).toBe('600');
+  });
+
   it('rejects a form with a method override', async () => {
     const members = new FakeMembers();
     const form = { 'content-type': 'application/x-www-form-urlencoded' };

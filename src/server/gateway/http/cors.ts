@@ -11,6 +11,7 @@ import {
   STALE_IF_ERROR,
 } from '../../../shared/api/freshness.ts';
 import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../../../shared/api/idempotency.ts';
+import { limits } from '../../../shared/config.ts';
 
 /**
  * etcd adds these three headers to every response of its client port: by default every page may
@@ -21,6 +22,12 @@ export const CORS_HEADERS = {
   'Access-Control-Allow-Methods': 'POST, GET, OPTIONS, PUT, DELETE',
   'Access-Control-Allow-Origin': '*',
 } as const;
+
+/** The response to a preflight. Without its age, a browser would ask again after five seconds. */
+export function preflightResponse(headers: Readonly<Record<string, string>> = {}): Response {
+  const age = { 'Access-Control-Max-Age': `${limits.preflightSeconds}` };
+  return new Response(null, { headers: { ...headers, ...age } });
+}
 
 /** The headers of a request that etcd does not have. */
 export const OWN_HEADERS = [

@@ -4,7 +4,7 @@ import { NOTHING_DONE } from '../../../shared/api/stream_call.ts';
 import { limits } from '../../../shared/config.ts';
 import type { Deployment } from '../deployment.ts';
 import { type BodyBounds, readBuffer } from '../http/body.ts';
-import { CORS_HEADERS } from '../http/cors.ts';
+import { CORS_HEADERS, preflightResponse } from '../http/cors.ts';
 import { sized } from '../http/head.ts';
 import type { LargeBodies } from '../http/large_bodies.ts';
 import { errorResponse, methodResponse, setHeaders, textError } from '../http/responses.ts';
@@ -41,7 +41,7 @@ async function answer(
   largeBodies: LargeBodies,
 ): Promise<Response> {
   const { method } = request;
-  if (method === 'OPTIONS') return new Response(null);
+  if (method === 'OPTIONS') return preflightResponse();
   // Any page can send a POST without a preflight, so no header turns one into a write.
   if (!ALLOWED.includes(method)) {
     return textError(405, 'Method Not Allowed', { Allow: `${ALLOWED.join(', ')}, OPTIONS` });

@@ -9,7 +9,7 @@ import { admitted, callContext } from '../call_context.ts';
 import { serveCall } from '../client_call.ts';
 import type { Deployment } from '../deployment.ts';
 import { type BodyBounds, readBuffer } from '../http/body.ts';
-import { CORS_HEADERS, OWN_HEADERS, PROVENANCE_HEADERS } from '../http/cors.ts';
+import { CORS_HEADERS, OWN_HEADERS, PROVENANCE_HEADERS, preflightResponse } from '../http/cors.ts';
 import { KEYS_PATH } from '../http/path.ts';
 import { KEY_HEADERS } from '../keys/key_responses.ts';
 import { callWaiting } from '../long_call.ts';
@@ -38,11 +38,11 @@ const CLIENT_HEADERS = {
 /** Responds to the preflight request that a browser sends before a page's call. */
 export function preflight(request: Request, path: string): Response {
   // The path of a named cluster has its name in front.
-  if (path.endsWith(KEYS_PATH)) return new Response(null, { headers: KEY_HEADERS });
-  if (methodNamed(path.slice(1))) return new Response(null, { headers: WEB_RPC_HEADERS });
+  if (path.endsWith(KEYS_PATH)) return preflightResponse(KEY_HEADERS);
+  if (methodNamed(path.slice(1))) return preflightResponse(WEB_RPC_HEADERS);
   const asked = request.headers.get('access-control-request-headers') ?? '';
   const headers = /grpc-|idempotency-|x-edgetcd-/i.test(asked) ? CLIENT_HEADERS : CORS_HEADERS;
-  return new Response(null, { headers });
+  return preflightResponse(headers);
 }
 
 /**
