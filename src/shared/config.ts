@@ -254,6 +254,8 @@ export const limits = {
   authHashCharsMax: 512,
   /** Hashing time grows with the length, and no real password is longer. */
   authPasswordBytesMax: 1_024,
+  /** A member remembers so many wrong passwords, in 10 kB. Outdated apps send only a few. */
+  authWrongPasswordsMax: 64,
   /** Endless logins must not fill the state: the newest token replaces the oldest. */
   authTokensPerUserMax: 512,
   authTokensMax: 8_192,

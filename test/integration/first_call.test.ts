@@ -58,6 +58,19 @@ describe('a new deployment', () => {
     });
   });
 
+  describe.each([1, 3])('of %i members that is open until its root password applies', (members) => {
+    const options = { members, variables: { ETCD_ROOT_PASSWORD: PASSWORD } };
+    const refused = { status: 400, text: expect.stringContaining('user name is empty') };
+
+    it.each<[string, object]>([
+      ['POST /v3/kv/put', PUT],
+      ['POST /v3/kv/range', { key: PUT.key }],
+      ['POST /v3/lease/grant', { TTL: 60 }],
+    ])('refuses a first %s without a password', (line, body) =>
+      run(options, async (slow) => expect(await send(slow, line, body)).toEqual(refused)),
+    );
+  });
+
   it('applies each write of a first burst once', () =>
     run({}, async (slow) => {
       const puts = Array.from({ length: 20 }, () => send(slow, 'POST /v3/kv/put', PUT));

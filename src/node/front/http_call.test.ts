@@ -53,6 +53,7 @@ describe('a request in the usual form', () => {
   it.each([
     ['Authorization: abc.1', { token: 'abc.1' }],
     ['authorization: Bearer abc.1', { token: 'abc.1' }],
+    ['Authorization: Basic YTpi', { token: 'Basic YTpi' }],
     ['Grpc-Timeout: 2S', { timeoutMs: 2_000 }],
     ['Grpc-Timeout: 0m', { timeoutMs: null }],
     ['Grpc-Metadata-Hasleader: true', { requireLeader: true }],

@@ -15,7 +15,7 @@ export interface HttpCall {
   readonly bodyBytes: number;
 }
 
-const TOKEN = /^[!-~]+$/;
+const TOKEN = /^(Basic )?[!-~]+$/i;
 
 /** Headers that a session can carry, and those that do not affect a call. */
 const KNOWN: ReadonlySet<string> = new Set([

@@ -1,5 +1,6 @@
 import { bareToken } from '../../shared/api/auth/bearer.ts';
 import { certificateTokenOf } from '../../shared/api/auth/certificate_token.ts';
+import { isPassword } from '../../shared/api/auth/password.ts';
 import type { CallContext } from '../../shared/api/call.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import { freshnessOf } from '../../shared/api/freshness_headers.ts';
@@ -74,11 +75,14 @@ export function pageContext(request: Request, mayUseCookie: boolean): CallContex
   return { ...context, token: offered ?? queryToken(request) ?? cookie ?? context.token };
 }
 
-/** URLs end up in logs, so only an EventSource may use its URL. @throws EtcdError */
+/** URLs end up in logs, so only an EventSource may use its URL, for a token. @throws EtcdError */
 function queryToken(request: Request): string | null {
   const isEvents = request.headers.get('accept')?.includes('text/event-stream');
   if (request.method !== 'GET' || !isEvents) return null;
-  return new Parameters(requestQuery(request)).text('access_token');
+  const query = new Parameters(requestQuery(request));
+  const token = query.text('access_token');
+  if (!isPassword(token)) return token;
+  throw query.refusal('access_token', 'must not be a password: log in, and send the token');
 }
 
 /**

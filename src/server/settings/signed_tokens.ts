@@ -54,6 +54,10 @@ export class SignedTokens {
     this.#signKey = signKey;
   }
 
+  get canSign(): boolean {
+    return this.#signKey !== null;
+  }
+
   /** @throws EtcdError if only the public key is configured */
   async sign(username: string, authRevision: number, nowMs: number): Promise<string> {
     if (this.#signKey === null) throw EtcdError.of('verifyOnlyToken');

@@ -45,10 +45,22 @@ export interface LateCall {
 /** Null: the member had no room for the response. The call has had no effect. */
 export type BatchResult = CallReply | LateCall | null;
 
+/** The password of a user, which counts until it is changed. */
+export interface PasswordCredential {
+  readonly kind: 'password';
+  readonly username: string;
+  readonly passwordRevision: number;
+  /** The user had the password at this revision of users and roles. */
+  readonly authRevision: number;
+  /** What a member may store instead of the password: see member/auth/receipts.ts. */
+  readonly receipt: string;
+}
+
 /** What a token stands for, as determined by the member that received the request. */
 export type Credential =
   /** A token that the state knows by its digest. It is checked again each time that it matters. */
   | { readonly kind: 'kept'; readonly digest: Uint8Array; readonly index: number }
+  | PasswordCredential
   /** A name confirmed once, by a signature or by another member. */
   | { readonly kind: 'vouched'; readonly caller: Caller; readonly expiresMs: number }
   /** The gateway has determined the user. */
@@ -58,8 +70,13 @@ export type Credential =
 
 /** The parts of a request that come from its headers and query. */
 export interface CallContext {
-  /** Null if no token was sent. An empty token was sent and is invalid, as in etcd. */
+  /**
+   * Null if no token was sent. An empty token was sent and is invalid, as in etcd. It may be a
+   * password: see auth/password.ts.
+   */
   readonly token: string | null;
+  /** Set only by a member. If the token is the same, it stands for a password that was removed. */
+  readonly receipt?: string | undefined;
   /**
    * From Grpc-Timeout. Null: only the server's own deadline applies. Zero or less has already
    * expired.
@@ -151,6 +168,8 @@ export interface Sponsor {
   readonly user: string | null;
   /** Of the user's token. The permission may name it. */
   readonly subject?: string;
+  /** If the user has sent a password. */
+  readonly receipt?: string;
   /** The members of that cluster, which know whether the permission still holds. */
   readonly members: readonly string[];
   readonly checkedMs: number;
@@ -184,6 +203,8 @@ export interface CallReply {
   readonly user?: string;
   /** The subject of that user's token. */
   readonly subject?: string;
+  /** Of that user's password, if the call had one. */
+  readonly receipt?: string;
   /** The object belongs to no cluster: see {@link ClusterRequest}. `retry` is true as well. */
   readonly isAbsent?: boolean;
   /** Of a batch, in the order of its calls. */

@@ -47,7 +47,7 @@ export const overloadLimits = {
   assumedTimeoutMs: 30_000,
   /** A longer timeout gains no rank. It is the default of our client. */
   rankedTimeoutMsMax: 10_000,
-  /** Hashes that wait at a member. Each takes 15 to 30 ms; a refused one would come again. */
+  /** Hashes that wait at a member. Each takes up to 80 ms; a refused one would come again. */
   passwordHashesWaitingMax: 1_024,
   /** The pause between slices while reads wait. Another call needs several events in it. */
   backlogRestMs: 3,

@@ -25,10 +25,13 @@ export function showOpenApi(hasV2: boolean): Response {
     },
     // Relative to the document, so it holds behind a proxy and in a named cluster.
     servers: [{ url: '.' }],
-    security: [{}, { token: [] }],
+    security: [{}, { token: [] }, { password: [] }],
     paths: completed({ ...keyPaths(), ...methodPaths(), ...otherPaths(hasV2) }),
     components: {
-      securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
+      securitySchemes: {
+        token: { type: 'http', scheme: 'bearer' },
+        password: { type: 'http', scheme: 'basic' },
+      },
       responses: { Error: errorResponse("etcd's error") },
       schemas: {
         Error: { type: 'object', properties: { error: text, code, message: text } },

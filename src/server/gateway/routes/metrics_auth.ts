@@ -1,3 +1,4 @@
+import { isPassword } from '../../../shared/api/auth/password.ts';
 import { ANONYMOUS, type MemberRpc } from '../../../shared/api/call.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { equalSecrets } from '../../../shared/lib/constant_time.ts';
@@ -8,7 +9,7 @@ import { ANYWHERE, callWithFailover } from '../member_call.ts';
 
 /**
  * Checks access to the metrics of a deployment that is not open: they need the secret of the
- * deployment, because a scraper cannot log in, or the token of a user with the role root.
+ * deployment, because a scraper cannot log in, or the credential of a user with the role root.
  * @throws EtcdError
  */
 export async function requireMetricsAccess(request: Request, site: Deployment): Promise<void> {
@@ -33,7 +34,7 @@ const USER_TOKEN = /^[\w-]+(\.[\w-]+){1,2}$/;
  */
 async function isRoot({ headers }: Request, site: Deployment): Promise<boolean> {
   const token = tokenOf(headers);
-  if (!site.admission && (token === null || !USER_TOKEN.test(token))) return false;
+  if (!site.admission && !USER_TOKEN.test(token ?? '') && !isPassword(token)) return false;
   const caller = admitted({ ...ANONYMOUS, token }, site);
   const ask = async (member: MemberRpc) => {
     const reply = await member.inspect('/root', '', caller);

@@ -19,7 +19,7 @@ export class Authentication {
     passwords = new Passwords(undefined, new HashQueue(environment)),
   ) {
     this.passwords = passwords;
-    this.access = new Authenticator(environment, node);
+    this.access = new Authenticator(environment, node, passwords);
     this.leaderTasks = new AuthLeaderTasks(environment, node, passwords);
   }
 }

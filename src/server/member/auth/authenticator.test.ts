@@ -3,6 +3,7 @@ import { CERTIFICATE_KEY, tokenOfName } from '../../../../test/support/api/certi
 import { FakeEnvironment, settled } from '../../../../test/support/member/fake_environment.ts';
 import { FakeNode } from '../../../../test/support/member/fake_node.ts';
 import { auth, Guarded, READ, refusalOf } from '../../../../test/support/state/auth.ts';
+import { admitAs } from '../../../shared/api/auth/admission.ts';
 import type { CallContext } from '../../../shared/api/call.ts';
 import { ERRORS } from '../../../shared/api/errors/error.ts';
 import { methodNamed } from '../../../shared/api/methods.ts';
@@ -10,6 +11,7 @@ import { must } from '../../../shared/lib/assert.ts';
 import type { SignedTokens } from '../../settings/signed_tokens.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { Authenticator } from './authenticator.ts';
+import { Passwords } from './passwords.ts';
 
 const ruleOf = (service: string, name: string) =>
   must(methodNamed(`${service}/${name}`), name).rule;
@@ -26,13 +28,15 @@ const withToken = (token: string | null): CallContext => ({
 function setUp({
   open = true,
   signed = null,
+  rootPassword = null,
 }: {
   open?: boolean;
   signed?: SignedTokens | null;
+  rootPassword?: string | null;
 } = {}) {
   const tokens = { kind: 'simple', ttlMs: 1000 } as const;
   const environment = new FakeEnvironment({
-    auth: { open, tokens, rootPassword: null, certificateKey: CERTIFICATE_KEY },
+    auth: { open, tokens, rootPassword, certificateKey: CERTIFICATE_KEY },
   });
   environment.signedTokens = signed;
   const member = new Guarded();
@@ -72,6 +76,18 @@ describe('with authentication off', () => {
     const logIn = () => access.authenticate('anyone', withToken(null));
     expect(refusalOf(logIn)).toBe(messageOf('closed'));
   });
+
+  it.each([undefined, admitAs('root')])(
+    'only in an unused store does every caller wait for the root password: %j',
+    async (admission) => {
+      const { member, access, node } = setUp({ rootPassword: 'secret' });
+      node.hasQuorum = false;
+      const admit = async () => access.authenticate('later', { ...withToken(null), admission });
+      await expect(admit()).rejects.toThrow(messageOf('noLeader'));
+      member.put('a', '1');
+      await expect(admit()).resolves.toBeDefined();
+    },
+  );
 
   it('requires a new token after authentication is enabled', async () => {
     const { access, enable } = setUp();
@@ -194,6 +210,16 @@ describe('a signed token', () => {
     environment.timeMs = 500;
     await expect(callerOf('good')).rejects.toThrow(messageOf('invalidAuthToken'));
   });
+});
+
+it('a password opens nothing in a deployment that only verifies signed tokens', async () => {
+  const { member, enable, environment, callerOf } = setUp();
+  enable();
+  member.give(auth.addUser('bob', await new Passwords(1_000).hash('secret')));
+  const token = `Basic ${btoa('bob:secret')}`;
+  expect(await callerOf(token)).toEqual(member.as('bob'));
+  environment.signedTokens = { canSign: false } as SignedTokens;
+  await expect(callerOf(token)).rejects.toThrow(messageOf('invalidAuthToken'));
 });
 
 describe('the token of a certificate', () => {

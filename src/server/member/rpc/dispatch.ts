@@ -1,5 +1,4 @@
 import type { DescMessage, Message } from '@bufbuild/protobuf';
-import type { Caller } from '../../../shared/api/auth/caller.ts';
 import {
   type CallContext,
   type CallReply,
@@ -102,6 +101,9 @@ export function protobufCodec(room?: Room): Codec<Uint8Array, Uint8Array> {
 
 export const PROTOBUF_CODEC = protobufCodec();
 
+/** What the reply to an internal call says about its caller. */
+type CallerReport = Pick<CallReply, 'user' | 'subject' | 'receipt'>;
+
 /** Called once, with the encoded response or with the error. */
 export type OnResponse<Out> = (
   response: Out | Pieces | null,
@@ -156,7 +158,7 @@ export class Dispatcher {
     context: CallContext,
     signal: AbortSignal | undefined,
     done: OnResponse<Out>,
-  ): { readonly caller: Caller | null; readonly provenance?: Provenance | undefined } {
+  ): { readonly caller: CallerReport | null; readonly provenance?: Provenance | undefined } {
     const call = new UnaryCall(this, codec, path, body, context, signal, done);
     try {
       call.count();
@@ -197,7 +199,7 @@ export class Dispatcher {
     const hints = { leader, retry: false, featureLevel: member.machine.version.featureLevel };
     const stated = call?.provenance && { provenance: call.provenance };
     const reply = { status: 200, ...contentOf(result ?? ''), ...hints, ...stated };
-    if (call?.caller) return { ...reply, user: call.caller.username, subject: call.caller.subject };
+    if (call?.caller) return { ...reply, ...call.caller };
     const { memberHints: members } = member.membership;
     return members === null ? reply : { ...reply, members };
   }
@@ -302,7 +304,7 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
   method!: Method;
   again: ServedCall['again'] = null;
   /** Of an internal call. */
-  caller: Caller | null = null;
+  caller: CallerReport | null = null;
   provenance: Provenance | undefined = undefined;
   readonly #dispatcher: Dispatcher;
   readonly #codec: Codec<In, Out>;
@@ -361,7 +363,7 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     this.method = method;
     this.#request = request;
     this.context = admitted;
-    if (admitted.isInternal) this.caller = this.#dispatcher.member.caller(admitted);
+    if (admitted.isInternal) this.caller = reportOf(this.#dispatcher.member, admitted);
     const command = method.keyedAs && ({ case: method.keyedAs, value: request } as CommandRequest);
     if (admitted.idempotency) this.#keyed = command;
     if (this.#limited) throw this.#limited;
@@ -458,6 +460,13 @@ export function unavailableReply({ kind, reason, members }: Unavailable): CallRe
   const error = new EtcdError(Code.unavailable, `etcdserver: ${reason}`);
   const hints = { leader: null, retry: true, isAbsent: kind === 'absent' };
   return { ...encodeError(error), ...hints, ...(members && { members }) };
+}
+
+/** @throws EtcdError if the credential is invalid */
+function reportOf(member: ServingMember, context: CallContext): CallerReport {
+  const { username: user, subject } = member.caller(context);
+  const { credential } = context;
+  return { user, subject, ...(credential?.kind === 'password' && { receipt: credential.receipt }) };
 }
 
 function contentOf(response: Body | Pieces): Pick<CallReply, 'body' | 'content'> {

@@ -11,7 +11,8 @@ import {
   type SocketClient,
   type SocketService,
 } from './client_socket.ts';
-import { contextsOf, Session } from './session.ts';
+import { SavedContexts } from './saved_contexts.ts';
+import { contextsOf, Session, withContexts } from './session.ts';
 import { CloseCode } from './websocket_sink.ts';
 
 /** The part of the Durable Object's state that hibernation needs. */
@@ -33,6 +34,7 @@ export class ClientSockets implements SocketPings {
   readonly #sockets = new Map<WebSocket, SocketClient>();
   readonly #byId = new Map<number | undefined, WebSocket>();
   readonly #dirty = new Set<SocketClient>();
+  readonly #contexts = new SavedContexts();
   /** Messages that arrived before the member started. */
   readonly #early = new Map<WebSocket, (string | ArrayBuffer)[]>();
   readonly #schedule: Schedule;
@@ -102,7 +104,7 @@ export class ClientSockets implements SocketPings {
     this.#platform.acceptWebSocket(ours, [TAG]);
     const own = { ...context, socketId: randomId(), accessDigest: this.#accessDigest };
     const client = this.#keep(ours, path, own);
-    ours.serializeAttachment(client.provisional());
+    ours.serializeAttachment(this.#storable(client, client.provisional()));
     if (this.#service !== null) client.start(this.#service, null);
     return new Response(null, { status: 101, webSocket: theirs });
   }
@@ -154,7 +156,7 @@ export class ClientSockets implements SocketPings {
   #changed(client: SocketClient): void {
     if (this.#dirty.has(client) || !this.#sockets.has(client.socket)) return;
     this.#dirty.add(client);
-    attach(client.socket, client.provisional());
+    attach(client.socket, this.#storable(client, client.provisional()));
     this.#cancelSave ??= this.#schedule(() => this.#save(), this.#saveMs);
   }
 
@@ -162,7 +164,13 @@ export class ClientSockets implements SocketPings {
     this.#cancelSave = null;
     const dirty = [...this.#dirty];
     this.#dirty.clear();
-    for (const client of dirty) attach(client.socket, client.attachment());
+    for (const client of dirty) attach(client.socket, this.#storable(client, client.attachment()));
+  }
+
+  #storable(client: SocketClient, attachment: Attachment): Attachment {
+    const dispatcher = this.#service?.dispatcher;
+    const changed = () => this.#changed(client);
+    return withContexts(attachment, (context) => this.#contexts.of(context, dispatcher, changed));
   }
 }
 

@@ -23,6 +23,7 @@ import { limits } from '../../../shared/config.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { concatBytes, EMPTY_BYTES, ownBytes } from '../../../shared/lib/bytes.ts';
 import { microtask } from '../../../shared/lib/microtask.ts';
+import { hasLostPassword } from '../auth/receipts.ts';
 import { type OnResponse, protobufCodec } from '../rpc/dispatch.ts';
 import { Pieces } from '../rpc/pieces.ts';
 import type { Attachment, SocketClient, SocketService } from './client_socket.ts';
@@ -182,6 +183,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     if (error === null) this.#writer.end(sink.id);
     else this.#writer.fail(sink.id, error);
     this.#flushSoon();
+    if (error !== null) this.#closeWithoutPassword(error);
   }
 
   cutOff(): void {
@@ -303,6 +305,15 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     else this.#write(id, result, 'nothing', this.#operations.get(id)?.provenance);
     this.#operations.delete(id);
     this.#flushSoon();
+    if (result instanceof EtcdError) this.#closeWithoutPassword(result);
+  }
+
+  /**
+   * The password may be right although its receipt is refused, for example if the user was added
+   * after the hello. A client that knows only its password would keep this session for ever.
+   */
+  #closeWithoutPassword(error: EtcdError): void {
+    if (hasLostPassword(this.#context) && EtcdError.is(error, 'invalidAuthToken')) this.stop();
   }
 
   /**
@@ -488,6 +499,19 @@ export class Session implements SocketClient, SessionPort, Bufferer {
 export function contextsOf({ path, context, session }: Attachment): CallContext[] {
   const { streams = [] } = (path === SESSION_PATH && (session as SavedSession | null)) || {};
   return [context, ...streams.flatMap((stream) => stream.context ?? [])];
+}
+
+/** The attachment with each of its contexts converted. */
+export function withContexts(
+  attachment: Attachment,
+  convert: (context: CallContext) => CallContext,
+): Attachment {
+  const converted = <T extends { readonly context?: CallContext }>(holder: T): T =>
+    holder.context ? { ...holder, context: convert(holder.context) } : holder;
+  const saved = attachment.path === SESSION_PATH && (attachment.session as SavedSession | null);
+  if (!saved) return converted(attachment);
+  const session = { ...converted(saved), streams: saved.streams.map(converted) };
+  return { ...converted(attachment), session };
 }
 
 /**

@@ -103,7 +103,7 @@ export function deploymentAccess(
 ): DeploymentAccess {
   const userOf = async (
     members: readonly string[],
-    caller: Pick<CallContext, 'token' | 'admission'>,
+    caller: Pick<CallContext, 'token' | 'receipt' | 'admission'>,
   ) => {
     const own = { path, members, jurisdiction: jurisdictionOf(bindings) };
     const call: Call = (...args) => callOther(bindings, own, ...args);
@@ -111,9 +111,9 @@ export function deploymentAccess(
     return user === 'denied' ? null : user;
   };
   return {
-    async isPermitted({ user, subject, members }, token) {
+    async isPermitted({ user, subject, receipt, members }, token) {
       const admission = token === null && user !== null ? admitAs(user, subject) : undefined;
-      return (await userOf(members, { token, admission })) !== null;
+      return (await userOf(members, { token, receipt, admission })) !== null;
     },
     of: (token, { isOpen, members }, checkedMs) =>
       accessOf(token, name, {

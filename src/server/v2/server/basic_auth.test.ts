@@ -7,6 +7,7 @@ import type { BasicCredentials } from '../../../shared/api/v2/v2_call.ts';
 import { loneMemory } from '../../../shared/config/memory.ts';
 import { limits } from '../../../shared/config.ts';
 import { CredentialCache } from '../../member/auth/credential_cache.ts';
+import { KnownPasswords } from '../../member/auth/known_passwords.ts';
 import type { RunningMember } from '../../member/running_member.ts';
 import { V2Logins } from './basic_auth.ts';
 
@@ -28,10 +29,11 @@ function logins(open: boolean): V2Logins {
       return password === hash;
     },
   };
+  const knownPasswords = new KnownPasswords(passwords, new CredentialCache(loneMemory));
   return new V2Logins({
     machine: member.machine,
     environment: { config: { auth: { open, certificateKey: CERTIFICATE_KEY } } },
-    authentication: { passwords, access: { cache: new CredentialCache(loneMemory) } },
+    authentication: { access: { knownPasswords } },
     consensus: { linearizable: async () => behind() },
   } as unknown as RunningMember);
 }

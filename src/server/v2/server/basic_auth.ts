@@ -2,8 +2,6 @@ import { certifiedName } from '../../../shared/api/auth/certificate_token.ts';
 import { ANONYMOUS } from '../../../shared/api/call.ts';
 import type { BasicCredentials } from '../../../shared/api/v2/v2_call.ts';
 import { insufficientCredentials, V2Error } from '../../../shared/api/v2/v2_error.ts';
-import { limits } from '../../../shared/config.ts';
-import { toHex, utf8 } from '../../../shared/lib/bytes.ts';
 import type { RunningMember } from '../../member/running_member.ts';
 import { V2Accounts } from '../../state/v2/v2_users.ts';
 
@@ -15,12 +13,9 @@ const CLOSED =
 /** Authenticates the users of v2, by HTTP Basic or by the common name of a certificate. */
 export class V2Logins {
   readonly #member: RunningMember;
-  /** Digests of verified pairs of a password and its hash: each takes 30 ms to verify. */
-  readonly #right;
 
   constructor(member: RunningMember) {
     this.#member = member;
-    this.#right = member.authentication.access.cache.kind<true>();
   }
 
   get accounts(): V2Accounts {
@@ -38,14 +33,16 @@ export class V2Logins {
       throw insufficientCredentials();
     }
     if ('certificateToken' in credentials) return this.#certified(credentials.certificateToken);
-    const { user, password } = credentials;
+    const { user } = credentials;
+    const { knownPasswords } = this.#member.authentication.access;
     const hash = this.#hashOf(user);
-    if (hash !== undefined && (await this.#fits(password, hash))) return user;
+    if (hash !== undefined && (await knownPasswords.matches(credentials, hash))) return user;
     // Another member may have applied later changes of users.
     await this.#member.consensus.linearizable(ANONYMOUS);
     const newest = this.#hashOf(user);
     if (newest === undefined) return this.#guest();
-    if (newest === hash || !(await this.#fits(password, newest))) throw insufficientCredentials();
+    const isRight = newest !== hash && (await knownPasswords.matches(credentials, newest));
+    if (!isRight) throw insufficientCredentials();
     return user;
   }
 
@@ -67,17 +64,5 @@ export class V2Logins {
   /** Null for an unknown user; undefined while authentication is off. */
   #hashOf(name: string): string | null | undefined {
     return this.accounts.enabled ? (this.accounts.user(name)?.passwordHash ?? null) : undefined;
-  }
-
-  async #fits(password: string, hash: string | null): Promise<boolean> {
-    // No user has such a long password, and hashing it would cost much.
-    if (utf8(password).length > limits.authPasswordBytesMax) return false;
-    // The digest is fast, so it must not leave memory. The hash in it contains the salt.
-    const pair = utf8(`${hash}\n${password}`);
-    const name = toHex(new Uint8Array(await crypto.subtle.digest('SHA-256', pair)));
-    if (this.#right.get(name) === true) return true;
-    const fits = await this.#member.authentication.passwords.matches(password, hash);
-    if (fits) this.#right.set(name, true);
-    return fits;
   }
 }

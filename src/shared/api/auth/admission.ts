@@ -48,9 +48,9 @@ export type Call = (path: string, body: string, context: CallContext) => Promise
  */
 export async function permittedUser(
   call: Call,
-  caller: Pick<CallContext, 'token' | 'admission'>,
+  caller: Pick<CallContext, 'token' | 'receipt' | 'admission'>,
   { name, isPrefix }: { readonly name: string; readonly isPrefix: boolean },
-): Promise<Pick<Sponsor, 'user' | 'subject'> | 'denied' | null> {
+): Promise<Pick<Sponsor, 'user' | 'subject' | 'receipt'> | 'denied' | null> {
   // Members check the permissions for both branches. Without a comparison, this one is never taken.
   const body = JSON.stringify({
     failure: [{ request_delete_range: { key_utf8: `clusters/${name}`, prefix: isPrefix } }],
@@ -67,7 +67,8 @@ export async function permittedUser(
   const needsUser = anonymous.status === httpStatusOf(Code.invalidArgument) && own.user !== '';
   if (own.status === httpStatusOf(Code.permissionDenied)) return 'denied';
   if (own.status !== 200 || !needsUser) return null;
-  return { user: own.user ?? null, ...(own.subject && { subject: own.subject }) };
+  const { user = null, subject, receipt } = own;
+  return { user, ...(subject && { subject }), ...(receipt && { receipt }) };
 }
 
 function undecided(): EtcdError {

@@ -1,0 +1,47 @@
+import { expect, it, vi } from 'vitest';
+import { namedMemory } from '../../../shared/config/memory.ts';
+import { limits } from '../../../shared/config.ts';
+import { CredentialCache } from './credential_cache.ts';
+import { KnownPasswords } from './known_passwords.ts';
+
+/** A password matches the hash that is equal to it. */
+function setUp() {
+  const matches = vi.fn(async (password: string, hash: string | null) => password === hash);
+  const known = new KnownPasswords({ matches }, new CredentialCache(namedMemory));
+  const check = (password: string) => known.matches({ user: 'ann', password }, 'right');
+  return { matches, known, check };
+}
+
+it.each(['right', 'wrong'])('hashes the %s password once for all requests', async (password) => {
+  const { matches, check } = setUp();
+  const verdicts = [
+    ...(await Promise.all([check(password), check(password)])),
+    await check(password),
+  ];
+  expect(new Set(verdicts)).toEqual(new Set([password === 'right']));
+  expect(matches).toHaveBeenCalledOnce();
+});
+
+it('keeps only the last wrong passwords, which neither evict a right one nor delay it', async () => {
+  const { matches, check } = setUp();
+  await check('right');
+  const count = 20 * limits.authWrongPasswordsMax;
+  for (let i = 0; i <= count; i++) await check(`${i}`);
+  matches.mockClear().mockReturnValue(new Promise(() => {}));
+  void check(`${count - limits.authWrongPasswordsMax}`);
+  expect([await check(`${count}`), await check('right')]).toEqual([false, true]);
+  expect(matches).toHaveBeenCalledOnce();
+});
+
+it('keeps no verdict of a hash that the queue has refused', async () => {
+  const { matches, check } = setUp();
+  matches.mockRejectedValueOnce(new Error('full'));
+  await expect(check('right')).rejects.toThrow('full');
+  expect(await check('right')).toBe(true);
+});
+
+it('hashes for each unknown user, as for one that exists', async () => {
+  const { matches, known } = setUp();
+  for (const user of ['a', 'b']) await known.matches({ user, password: 'x' }, null);
+  expect(matches).toHaveBeenCalledTimes(2);
+});

@@ -1,0 +1,33 @@
+import type { CallContext } from '../../../shared/api/call.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
+import { hasPassword, withoutPassword } from '../auth/receipts.ts';
+import type { Dispatcher } from '../rpc/dispatch.ts';
+
+/** Replaces the passwords in the attachments of sockets with receipts: see auth/receipts.ts. */
+export class SavedContexts {
+  readonly #saved = new WeakMap<CallContext, CallContext>();
+
+  /**
+   * The context as it may be attached. A client may send its first request only after a
+   * hibernation, so this verifies a password that no request has used yet.
+   * @param changed called when that is done, because the result is then another one
+   */
+  of(context: CallContext, dispatcher: Dispatcher | undefined, changed: () => void): CallContext {
+    if (!hasPassword(context)) return context;
+    const isSettled = context.credential !== undefined || context.admission !== undefined;
+    if (isSettled || dispatcher === undefined) return withoutPassword(context);
+    const known = this.#saved.get(context);
+    if (known !== undefined) return known;
+    const unverified = withoutPassword(context);
+    this.#saved.set(context, unverified);
+    const verify = async () =>
+      dispatcher.member.authentication.access.authenticate('later', context);
+    const keep = (verified: CallContext) => {
+      this.#saved.set(context, withoutPassword(verified));
+      changed();
+    };
+    // The client's own requests get the error. The next save tries again.
+    inBackground(verify().then(keep, () => void this.#saved.delete(context)));
+    return unverified;
+  }
+}

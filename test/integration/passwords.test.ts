@@ -1,0 +1,380 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { inspect } from 'node:util';
+import {
+  afterEach,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  type MockInstance,
+  onTestFinished,
+  vi,
+} from 'vitest';
+import { DeploymentClient } from '../../src/cli/snapshot/deployment_client.ts';
+import { restoreDeployment } from '../../src/cli/snapshot/restore_deployment.ts';
+import { saveSurvivor } from '../../src/cli/snapshot/save_snapshot.ts';
+import { StoredSnapshot } from '../../src/cli/snapshot/stored_snapshot.ts';
+import { ClientSession } from '../../src/client/transport/client_session.ts';
+import { socketOpenerOf } from '../../src/client/transport/socket.ts';
+import { limits } from '../../src/shared/config.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { SocketEnd } from '../../src/testing/platform/web_socket.ts';
+import { Database } from '../../src/testing/sql/database.ts';
+import {
+  ANN,
+  ANN_PASSWORD,
+  addAnn,
+  basic,
+  KEY,
+  post,
+  ROOT,
+  ROOT_PASSWORD,
+  SECURED,
+  statusOf,
+} from '../support/testing/passwords.ts';
+import { OPERATOR_TOKEN, releaseOf, Site } from '../support/testing/site.ts';
+import type { SlowSite } from '../support/testing/slow_site.ts';
+import { run } from '../support/testing/stalls.ts';
+
+/** A password in `Authorization` is a credential of the v3 API. */
+
+const PUT = '/v3/kv/put';
+const RANGE = '/v3/kv/range';
+const MEMBERS = ['m1', 'm2', 'm3'];
+const ROOM = '/clusters/room';
+const NEWER = basic('ann', 'newer');
+const INVALID = 'etcdserver: invalid auth token';
+const JWTS = { ETCD_AUTH_TOKEN: 'jwt,sign-method=HS256,priv-key=$K', K: 'k'.repeat(32) };
+/** The cluster sleeps after this time, and the platform has evicted its objects. */
+const REST_MS = 120_000;
+
+const LOGS = ['debug', 'log', 'info', 'warn'] as const;
+let hashes: MockInstance;
+let outlets: Readonly<Record<string, MockInstance>>;
+
+beforeEach(() => {
+  const derive = crypto.subtle.deriveBits.bind(crypto.subtle);
+  hashes = vi
+    .spyOn(crypto.subtle, 'deriveBits')
+    .mockImplementation((how, ...rest) => derive({ ...Object(how), iterations: 1 }, ...rest));
+  outlets = {
+    attachments: vi.spyOn(SocketEnd.prototype, 'serializeAttachment'),
+    rows: vi.spyOn(Database.prototype, 'exec'),
+    ...Object.fromEntries(LOGS.map((name) => [name, vi.spyOn(console, name).mockReturnValue()])),
+  };
+});
+
+/** Each test also shows that no password is stored or logged. */
+afterEach(() => {
+  const textOf = (value: unknown) =>
+    value instanceof ArrayBuffer || value instanceof Uint8Array
+      ? new TextDecoder().decode(value)
+      : inspect(value, { depth: null, maxStringLength: null });
+  const secret = new RegExp(
+    `Basic[ %]|${ROOT_PASSWORD}|${ANN_PASSWORD}|${ROOT.slice(6, -2)}|${ANN.slice(6, -2)}`,
+  );
+  const leaks = Object.values(outlets).flatMap(({ mock }) =>
+    [...new Set(mock.calls.flat())].map(textOf).filter((text) => secret.test(text)),
+  );
+  vi.restoreAllMocks();
+  expect(leaks).toEqual([]);
+});
+
+function secured(
+  variables: Readonly<Record<string, string>>,
+  program: (site: Site, slow: SlowSite) => Promise<void>,
+): Promise<void> {
+  const logs = { ETCD_LOG_LEVEL: 'debug', EDGETCD_ACCESS_LOG: 'all' };
+  const all = { ...SECURED, ...logs, ...variables };
+  return run({ variables: all }, async (slow) => {
+    await addAnn(slow.site);
+    await program(slow.site, slow);
+  });
+}
+
+const atEach = (site: Site, path: string, token: string, body = KEY) =>
+  Promise.all(
+    MEMBERS.map((name) => statusOf(site, path, token, body, { 'x-etcd-endpoint': name })),
+  );
+
+async function changePassword(site: Site, password = 'newer', at = {}): Promise<void> {
+  const change = { name: 'ann', password };
+  expect(await statusOf(site, '/v3/auth/user/changepw', ROOT, change, at)).toBe(200);
+}
+
+/** @returns the socket, and a put that follows a hello with this token */
+async function openSession(site: Site, token: string, cluster = '', hello = token) {
+  const url = `http://etcd${cluster}/v3/session`;
+  const fetch: Site['binding']['fetch'] = (to, init) =>
+    site.binding.fetch(to, { ...init, headers: { upgrade: 'websocket', authorization: token } });
+  const socket = await socketOpenerOf({ fetch })(url, []);
+  // The client closes a session that is idle for this long.
+  const session = new ClientSession('', socket, hello, false, 10 * REST_MS);
+  const request = Uint8Array.of(10, KEY.key_utf8.length, ...utf8(KEY.key_utf8));
+  const put = (own = hello) =>
+    new Promise<string>((resolve) => {
+      const context = { token: own, deadlineMs: Infinity, requireLeader: false, signal: null };
+      session.call(PUT, request, context, {
+        answer: () => resolve('done'),
+        fail: ({ message }) => resolve(message),
+      });
+    });
+  return { socket, put };
+}
+
+async function openSocket(site: Site, path: string, authorization: string) {
+  const headers = { upgrade: 'websocket', authorization };
+  const response = await site.binding.fetch(`http://etcd${path}`, { headers });
+  const socket = must(response.webSocket, 'the socket opens');
+  const received: string[] = [];
+  socket.addEventListener('message', ({ data }) => received.push(`${data}`));
+  socket.accept();
+  return { send: (request: object) => socket.send(JSON.stringify(request)), received };
+}
+
+describe.each([
+  ['simple tokens', {}],
+  ['signed tokens', JWTS],
+])('with %s', (_, variables) => {
+  it("a password has its user's permissions at every door", () =>
+    secured(variables, async (site) => {
+      const get = (path: string, authorization: string, more = {}) =>
+        site.binding.fetch(`http://etcd${path}`, { headers: { authorization, ...more } });
+      const json = { 'content-type': 'application/json' };
+      const statuses = async (token: string) => [
+        await statusOf(site, PUT, token),
+        await statusOf(site, RANGE, token),
+        await statusOf(site, '/etcdserverpb.KV/Range', token, { key: btoa('app/a') }, json),
+        await statusOf(site, '/v3/lock/lock', token, { name_utf8: 'app/lock' }),
+        (await get('/v3/keys/app/a', token)).status,
+        await statusOf(site, RANGE, token, { key_utf8: 'other' }),
+        (await get('/metrics', token)).status,
+      ];
+      expect(await statuses(ANN)).toEqual([200, 200, 200, 200, 200, 403, 403]);
+      // As in etcd, the errors of a lock lose their code.
+      expect(await statuses(NEWER)).toEqual([401, 401, 401, 500, 401, 401, 401]);
+      expect((await get('/metrics', ROOT)).status).toBe(200);
+    }));
+
+  it.each([
+    ['changepw', { password: 'newer' }, 200],
+    ['delete', {}, 401],
+  ])('user/%s ends the password at each member', (method, fields, newer) =>
+    secured(variables, async (site) => {
+      expect(await atEach(site, RANGE, ANN)).toEqual([200, 200, 200]);
+      expect(await atEach(site, RANGE, NEWER)).toEqual([401, 401, 401]);
+      await statusOf(site, `/v3/auth/user/${method}`, ROOT, { name: 'ann', ...fields });
+      expect(await atEach(site, PUT, ANN)).toEqual([401, 401, 401]);
+      expect(await atEach(site, PUT, NEWER)).toEqual([newer, newer, newer]);
+    }),
+  );
+
+  it('a get leaves the cluster asleep, and writes no row', () =>
+    secured(variables, async (site, slow) => {
+      await slow.sleep(20 * 60_000);
+      const { rowsWritten, awakeMs } = slow;
+      expect(await statusOf(site, RANGE, ANN)).toBe(200);
+      expect(await statusOf(site, RANGE, NEWER)).toBe(401);
+      await slow.sleep(REST_MS);
+      expect(slow.rowsWritten).toBe(rowsWritten);
+      expect(slow.awakeMs - awakeMs).toBeLessThan(500);
+    }));
+});
+
+it("a wrong password gets a wrong token's response, and no challenge for a browser", () =>
+  secured({}, async (site) => {
+    const responses = async (authorization: string) => {
+      const get = (path: string) =>
+        site.binding.fetch(`http://etcd${path}`, { headers: { authorization } });
+      const all = [await post(site, RANGE, authorization), await get('/v3/keys/app/a')];
+      const challenge = ({ headers }: Response) => headers.get('www-authenticate');
+      return Promise.all(all.map(async (it) => [it.status, await it.text(), challenge(it)]));
+    };
+    const expected = await responses('wrong');
+    const text = expect.stringContaining(INVALID);
+    expect(expected).toEqual([
+      [401, text, null],
+      [401, text, 'Bearer'],
+    ]);
+    const tooLong = basic('ann', 'x'.repeat(limits.authPasswordBytesMax + 1));
+    for (const wrong of [NEWER, basic('eve', 'x'), basic('ann', ''), tooLong, 'Basic ?']) {
+      expect(await responses(wrong)).toEqual(expected);
+    }
+  }));
+
+it('a URL may not have a password', () =>
+  secured({}, async ({ binding }) => {
+    const url = `http://etcd/v3/watch?key_utf8=app/a&access_token=${encodeURIComponent(ANN)}`;
+    const response = await binding.fetch(url, { headers: { accept: 'text/event-stream' } });
+    expect([response.status, await response.text()]).toEqual([
+      400,
+      expect.stringMatching(/log in/),
+    ]);
+  }));
+
+it.each([PUT, RANGE])('a follower that lags judges %s by the latest password', (path) =>
+  secured({}, async (site, slow) => {
+    const [leader = '', follower = ''] = await slow.roles(site.client({ auth: { token: ROOT } }));
+    const at = (name: string) => ({ 'x-etcd-endpoint': name });
+    const call = (token: string) => statusOf(site, path, token, KEY, at(follower));
+    expect(await call(ANN)).toBe(200);
+    slow.cutOff(follower);
+    await changePassword(site, 'newer', at(leader));
+    // The follower has not heard of the change.
+    const stale = { ...KEY, serializable: true };
+    expect(await statusOf(site, RANGE, ANN, stale, at(follower))).toBe(200);
+    const calls = Promise.all([call(ANN), call(NEWER)]);
+    await slow.sleep(100);
+    slow.cutOff('none');
+    expect(await calls).toEqual([401, 200]);
+  }),
+);
+
+describe('100 wrong passwords a second', () => {
+  async function flood(slow: SlowSite, passwordOf: (i: number) => string): Promise<number> {
+    const call = (token: string) =>
+      statusOf(slow.site, RANGE, token, KEY, { 'x-etcd-endpoint': 'm1' });
+    await call(ANN);
+    hashes.mockClear();
+    const [wrong, right] = [[], []] as [Promise<number>[], Promise<number>[]];
+    for (let i = 0; i < 200; i++) {
+      wrong.push(call(basic('ann', passwordOf(i))));
+      if (i % 20 === 0) right.push(call(ANN));
+      await slow.sleep(10);
+    }
+    expect(new Set(await Promise.all(wrong))).toEqual(new Set([401]));
+    expect(new Set(await Promise.all(right))).toEqual(new Set([200]));
+    return hashes.mock.calls.length;
+  }
+
+  it('cost one hash if they are the same', () =>
+    secured({}, async (_, slow) => expect(await flood(slow, () => 'wrong')).toBe(1)));
+
+  it('cost a known user no hash if they all differ', () =>
+    secured({}, async (_, slow) => expect(await flood(slow, String)).toBe(200)));
+});
+
+it("a replica and the isolate's cache serve a password until it changes", () =>
+  secured({ EDGETCD_REPLICAS: 'oc' }, async (site, slow) => {
+    const sourceOf = async (token: string) => {
+      const response = await post(site, RANGE, token, KEY, { 'x-edgetcd-max-staleness': '1000' });
+      await response.text();
+      return response.ok ? response.headers.get('x-edgetcd-source') : response.status;
+    };
+    await sourceOf(ANN);
+    await slow.sleep(REST_MS);
+    expect([await sourceOf(ANN), await sourceOf(ANN)]).toEqual(['replica', 'isolate']);
+    expect(await sourceOf(NEWER)).toBe(401);
+    await changePassword(site);
+    await slow.sleep(1_000);
+    expect([await sourceOf(ANN), await sourceOf(NEWER)]).toEqual([401, 'replica']);
+  }));
+
+it('a password opens the named clusters that its user may use, until it changes', () =>
+  secured({}, async (site, slow) => {
+    expect(await statusOf(site, ROOM + PUT, ANN)).toBe(200);
+    expect(await statusOf(site, `/clusters/other${PUT}`, ANN)).toBe(401);
+    await changePassword(site);
+    await slow.sleep(limits.clusterAccessMs);
+    expect(await statusOf(site, ROOM + PUT, ANN)).toBe(401);
+    expect(await statusOf(site, ROOM + PUT, NEWER)).toBe(200);
+  }));
+
+describe.each([
+  ['the default cluster', '', {}],
+  ['a named cluster', ROOM, {}],
+  ['a cluster with a replica', '', { EDGETCD_REPLICAS: 'oc' }],
+])('after a hibernation in %s', (_, cluster, variables) => {
+  it('a watch goes on, and a socket takes its first request', () =>
+    secured(variables, async (site, slow) => {
+      await statusOf(site, cluster + PUT, ANN);
+      await openSocket(site, `${cluster}/v3/watch`, ANN);
+      await slow.sleep(REST_MS);
+      const watch = await openSocket(site, `${cluster}/v3/watch`, ANN);
+      const get = await openSocket(site, cluster + RANGE, ANN);
+      const etcd = site.client({ auth: { token: ANN }, ...(cluster && { cluster: 'room' }) });
+      const inSession = await etcd.watch().key('app/a').create();
+      watch.send({ create_request: KEY });
+      await slow.sleep(REST_MS);
+      get.send(KEY);
+      watch.send({ create_request: KEY });
+      await slow.sleep(1_000);
+      await statusOf(site, cluster + PUT, ANN);
+      await slow.sleep(1_000);
+      expect(get.received).toEqual([expect.stringContaining('"count":"1"')]);
+      expect(watch.received.filter((line) => line.includes('"events"'))).toHaveLength(2);
+      expect((await inSession[Symbol.asyncIterator]().next()).done).toBe(false);
+      expect(outlets['attachments']).toHaveBeenCalled();
+    }));
+
+  it.each([
+    ['its header', ANN],
+    ['its hello', ROOT],
+  ])('a session has the user of %s, until the password changes', (_, header) =>
+    secured(variables, async (site, slow) => {
+      await statusOf(site, cluster + PUT, ANN);
+      const { put } = await openSession(site, header, cluster, ANN);
+      await slow.sleep(REST_MS);
+      expect(await put()).toBe('done');
+      await changePassword(site);
+      await slow.sleep(REST_MS);
+      expect(await put()).toMatch(INVALID);
+    }),
+  );
+});
+
+it('a session closes if it has lost a password that may have become right', () =>
+  secured({}, async (site, slow) => {
+    const { socket, put } = await openSession(site, NEWER);
+    await slow.sleep(REST_MS);
+    await changePassword(site);
+    expect(socket.readyState).toBe(WebSocket.OPEN);
+    expect(await put()).toMatch(INVALID);
+    await slow.sleep(1_000);
+    expect(socket.readyState).toBe(WebSocket.CLOSED);
+  }));
+
+it('what a socket keeps of its password is no credential for a client', () =>
+  secured({}, async (site, slow) => {
+    const { put } = await openSession(site, ANN);
+    await openSession(site, ROOT);
+    await slow.sleep(REST_MS);
+    const saved = outlets['attachments']?.mock.calls.map(([it]) => `${it?.context.token}`);
+    const receipt = must(
+      saved?.find((token) => token.endsWith('root')),
+      'a receipt',
+    );
+    expect(await statusOf(site, PUT, receipt)).toBe(401);
+    expect(await statusOf(site, ROOM + PUT, receipt)).toBe(401);
+    expect(await put(receipt)).toMatch(INVALID);
+  }));
+
+it('a restore brings the password of its backup back, and ends later ones', async () => {
+  await using site = new Site(await releaseOf(), 3, SECURED);
+  await site.hurry(addAnn(site));
+  const statuses = async (token: string) => site.hurry(atEach(site, PUT, token));
+  const client = new DeploymentClient(['http://etcd'], OPERATOR_TOKEN, async (url, init) => {
+    await site.clock.advance(3_000);
+    return site.hurry(site.binding.fetch(url, init as RequestInit));
+  });
+  expect(await statuses(ANN)).toEqual([200, 200, 200]);
+  const folder = mkdtempSync(join(tmpdir(), 'edgetcd-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  await saveSurvivor(client, join(folder, 'backup'));
+  const backup = StoredSnapshot.open(join(folder, 'backup'));
+  onTestFinished(() => backup.close());
+  await site.hurry(changePassword(site));
+  expect(await site.hurry(statusOf(site, ROOM + PUT, NEWER))).toBe(200);
+  const { put } = await site.hurry(openSession(site, NEWER, ROOM));
+  expect(await statuses(NEWER)).toEqual([200, 200, 200]);
+  await restoreDeployment(client, backup, 0, { line: () => {} });
+  expect(await statuses(ANN)).toEqual([200, 200, 200]);
+  expect(await statuses(NEWER)).toEqual([401, 401, 401]);
+  // This password has the revision that the session's had. The named cluster was not restored.
+  await site.hurry(changePassword(site, 'newest'));
+  await site.clock.advance(REST_MS);
+  expect(await site.hurry(put())).toMatch(INVALID);
+});
