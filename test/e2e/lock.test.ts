@@ -152,8 +152,9 @@ describe('locks of a local cluster while its members are killed', () => {
       return (await scan(url, 'lock/')).kvs.length === 2;
     });
     const body = JSON.stringify({ name, lease: '2' });
-    // The head comes after five seconds.
-    const response = await fetch(`${url}/v3/lock/lock`, { method: 'POST', body });
+    // With heartbeats, the head comes after five seconds.
+    const headers = { accept: 'application/json; heartbeats=true' };
+    const response = await fetch(`${url}/v3/lock/lock`, { method: 'POST', headers, body });
     const parts: string[] = [];
     const reading = failure(
       must(response.body, 'a body').pipeTo(

@@ -23,6 +23,7 @@ import { pause, within } from '../../shared/lib/timers.ts';
 import { namesLease } from './body_traits.ts';
 import type { Cluster } from './cluster_members.ts';
 import type { Deployment } from './deployment.ts';
+import { idlePolicy } from './heartbeats.ts';
 import { methodResponse } from './http/responses.ts';
 import {
   callWithFailover,
@@ -65,8 +66,9 @@ function lengthFor(requestBody: string): number {
 /**
  * Serves a unary method that may take long to respond, such as a lock. The member must learn if the
  * client disconnects while it waits. The platform reports that through the request's signal, or
- * detects it when something is written. So after a while the gateway sends the head of a success,
- * followed by blanks.
+ * detects it when something is written. Where an idle stream gets nothing, so does a waiter, whose
+ * status is then its outcome, as in etcd. Otherwise the gateway sends the head of a success after a
+ * while, followed by blanks.
  */
 export async function respondWhenDone(
   request: Request,
@@ -78,7 +80,8 @@ export async function respondWhenDone(
   // The event does not fire again for a client that disconnected while its request was read.
   if (request.signal.aborted) hungUp.abort();
   const reply = callWaiting(site.cluster, destinationOf(request, false), call, hungUp.signal);
-  const first = await within(limits.streamHeartbeatMs, reply);
+  const isSilent = idlePolicy(request, site.settings).whenIdle === 'nothing';
+  const first = await (isSilent ? reply : within(limits.streamHeartbeatMs, reply));
   if (first !== 'late') return methodResponse(first.status, first.body);
   const lengthBytes = lengthFor(call.body);
   const { readable, writable } = new FixedLengthStream(lengthBytes);
