@@ -27,6 +27,25 @@ const commands = {
   },
 };
 
+it.each([false, true])('npm start prints calls with its new password; used: %s', async (isUsed) => {
+  const options = { dataDir: workshop.dataDir(), port: await freeFirstPort() };
+  if (isUsed) {
+    const open = await workshop.launch(options);
+    const put = { method: 'POST', body: '{"key":"YQ=="}' };
+    expect((await fetch(`${open.endpoints[0]}/v3/kv/put`, put)).status).toBe(200);
+    await open.stop();
+  }
+  const cluster = await workshop.launch({ ...options, env: { ETCD_ROOT_PASSWORD: 'secret' } });
+  await cluster.waitFor(/Ctrl-C/, 90_000);
+  // curl would ask a terminal for the password.
+  const calls = cluster.output
+    .match(/curl .*/g)
+    ?.join('\n')
+    .replaceAll('-u root', '$&:secret');
+  const { stdout } = await promisify(execFile)('bash', ['-c', `${calls}`]);
+  expect(stdout).toContain('"value_utf8":"bar"');
+});
+
 describe.each(Object.entries(commands))('after %s', (_, start) => {
   /** Starts a new cluster, and runs the page's first example with this path. */
   async function outputOf(page: string, path: string, env: Variables = {}): Promise<string> {

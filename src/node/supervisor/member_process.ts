@@ -116,7 +116,7 @@ export class SupervisedMember {
     let refusals = 0;
     let closures = 0;
     while (!isOver() && !this.stopping.signal.aborted) {
-      probe = await probeMember(originOf(this.url), probeTimeoutMs, this.options.dial);
+      probe = await this.probe();
       refusals = probe.state === 'refused' ? refusals + 1 : 0;
       if (probe.state === 'ready' && !(probe.closed && ++closures < closedProbesMin)) {
         return probe;
@@ -128,6 +128,20 @@ export class SupervisedMember {
       await sleep(probeEveryMs);
     }
     return probe;
+  }
+
+  /** A store that is in use stays open until the leader has applied a new root password. */
+  private async probe(): Promise<Probe> {
+    const { spec, dial } = this.options;
+    const url = originOf(this.url);
+    const first = await probeMember(url, probeTimeoutMs, dial);
+    const isOpen = first.state === 'ready' && first.memberId !== null;
+    if (!isOpen || !spec.bindings['ETCD_ROOT_PASSWORD']) return first;
+    // Like a login, this call waits for a password that is due.
+    await requestMember(`${url}/v3/auth/status`, probeTimeoutMs, { body: '{}', dial }).catch(
+      () => {},
+    );
+    return probeMember(url, probeTimeoutMs, dial);
   }
 
   /** @returns null when {@link fault} prevents the start */

@@ -9,8 +9,8 @@ test('an open cluster: write a key and read it', () => {
   expect(stepsOf('open')).toMatch(/v3\/kv\/put .*\n.*v3\/kv\/range/);
 });
 
-test('a cluster with authentication: log in and send the token', () => {
-  expect(stepsOf('login')).toMatch(/v3\/auth\/authenticate .*\n.*Authorization: <token>/);
+test('a cluster with authentication: the same calls, for which curl asks for the password', () => {
+  expect(stepsOf('login')).toMatch(/curl -u root .*v3\/kv\/put .*\ncurl -u root .*v3\/kv\/range/);
 });
 
 test('a closed cluster: the variables of its error message, and no request', () => {

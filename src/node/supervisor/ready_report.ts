@@ -114,18 +114,17 @@ function accessOf(states: readonly MemberState[]): Access {
 
 /** The first commands for a new user, as lines to copy. */
 export function firstSteps(access: Access, url: string): string[] {
+  const calls = (curl: string) => [
+    `${curl} ${url}/v3/kv/put -d '{"key_utf8":"foo","value_utf8":"bar"}'`,
+    `${curl} '${url}/v3/kv/range?utf8=true' -d '{"key_utf8":"foo"}'`,
+  ];
   switch (access) {
     case 'open':
-      return [
-        '# write a key, and read it',
-        `curl ${url}/v3/kv/put -d '{"key_utf8":"foo","value_utf8":"bar"}'`,
-        `curl '${url}/v3/kv/range?utf8=true' -d '{"key_utf8":"foo"}'`,
-      ];
+      return ['# write a key, and read it', ...calls('curl')];
     case 'login':
       return [
-        '# authentication is on: log in, and send the token of the response',
-        `curl ${url}/v3/auth/authenticate -d '{"name":"root","password":"<password>"}'`,
-        `curl ${url}/v3/kv/range -H 'Authorization: <token>' -d '{"key":"Zm9v"}'`,
+        "# write a key, and read it; authentication is on, so each call asks for root's password",
+        ...calls('curl -u root'),
       ];
     case 'closed':
       return [
