@@ -14,8 +14,8 @@ import { fixed, renderRows, whole } from '../table.ts';
 const CALLERS = 32;
 const KEYS = 1_000;
 /** Both sides take short turns, so that other load on the machine slows them alike. */
-const TURN_MS = 500;
-const WARM_UP_ROUNDS = 6;
+export const TURN_MS = 500;
+export const WARM_UP_ROUNDS = 6;
 
 interface Call {
   readonly path: string;
@@ -131,7 +131,7 @@ async function takeTurns(
   }
 }
 
-async function rateOf(call: () => Promise<void>): Promise<number> {
+export async function rateOf(call: () => Promise<void>): Promise<number> {
   const startMs = performance.now();
   let done = 0;
   const caller = async () => {
@@ -141,7 +141,11 @@ async function rateOf(call: () => Promise<void>): Promise<number> {
   return (1_000 * done) / (performance.now() - startMs);
 }
 
-function send(url: URL, agent: Agent, { path, headers = {}, body = '' }: Call): Promise<void> {
+export function send(
+  url: URL,
+  agent: Agent,
+  { path, headers = {}, body = '' }: Call,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     const sent = request(new URL(path, url), { method: 'POST', headers, agent }, (response) => {
       const ended = (content: string) =>
