@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freeFirstPort, Workshop } from '../e2e/cluster.ts';
 import { blocksOf, pagesIn, read } from './markdown.ts';
-import { hasCluster } from './production.ts';
+import { atUrl, hasCluster, ROOT_PASSWORD } from './production.ts';
 import { isWorker, LANGUAGES, Reader, SHAPES } from './reader.ts';
 
 /** Runs the examples of the manual: see docs/internals/testing.md. */
@@ -37,7 +37,8 @@ const examplesOf = (page: string) =>
   );
 /** It compacts the history that the examples of other pages read. */
 const LAST = 'docs/guide/concepts.md';
-const guide = pagesIn('docs/guide').filter((page) => page !== LAST);
+const BY_URL = 'docs/guide/http.md';
+const guide = pagesIn('docs/guide').filter((page) => page !== LAST && page !== BY_URL);
 const pages = ['README.md', ...guide, ...REFERENCE, 'docs/operation/older-releases.md', LAST];
 
 describe.each(pages.filter((page) => examplesOf(page).length > 0))('%s', (page) => {
@@ -63,6 +64,41 @@ describe.each(pages.filter((page) => examplesOf(page).length > 0))('%s', (page) 
       if (file !== undefined) return reader.save(file, block.code);
       expect(LANGUAGES).toContain(block.language);
       expect(await reader.run(block)).toContain(prints ?? streams ?? '');
+    });
+  }
+});
+
+/** Nothing here repeats a call, and the first one creates the members. */
+describe(BY_URL, () => {
+  let store: Awaited<ReturnType<typeof atUrl>>;
+  let password = '';
+
+  beforeAll(async () => {
+    store = await atUrl(reader.store);
+    reader.save('variables.sh', `ETCD_URL=${store.url} ETCD_ROOT_PASSWORD=${ROOT_PASSWORD}`);
+    return store.close;
+  });
+
+  const workerOf = (statements: string) => `import { connect } from './store.ts';
+    export default { async fetch(request, env) {
+      const [{ call, send }, lines] = [connect(env), []];
+      const console = { log: (...values) => lines.push(values.join(' ')) };
+      ${statements}
+      return new Response(lines.join('\\n'));
+    } };`;
+
+  for (const block of examplesOf(BY_URL)) {
+    const { prints, file, 'not run': reason } = block.directives;
+    const { code, language } = block;
+    it(`line ${block.line}`, async ({ skip }) => {
+      skip(reason !== undefined, reason);
+      if (file !== undefined) return reader.save(file, code);
+      const isLocal = language === 'sh' || code.includes('edgetcd/testing');
+      const output = await (isLocal
+        ? reader.run(block)
+        : store.run(isWorker(code) ? code : workerOf(code), password));
+      expect(output).toContain(prints);
+      password ||= /ETCD_PASSWORD=(\w+)/.exec(output)?.[1] ?? '';
     });
   }
 });

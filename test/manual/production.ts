@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { parse } from 'smol-toml';
+import { assert } from '../../src/shared/lib/assert.ts';
 import { launchMiniflare } from '../support/miniflare.ts';
 import { blocksOf, read } from './markdown.ts';
 
@@ -50,18 +51,17 @@ function bundled(contents: string, resolveDir: string): string {
   return script?.text ?? '';
 }
 
-/** Runs a deployment with its own configuration and a root password, and a Worker that binds it. */
-export function inProduction({ project, script, toml, page, source }: Site) {
+type Store = Pick<Site, 'project' | 'script' | 'toml'>;
+
+export const ROOT_PASSWORD = 'secret';
+
+/** A deployment with its own configuration and a root password. */
+function storeOf({ project, script, toml }: Store, vars: Record<string, string> = {}) {
   const file = (path: string) => readFileSync(join(project, path), 'utf8');
   const own = parse(file(toml)) as unknown as Configuration;
-  const { services, vars } = {
-    ...settingsOf('docs/guide/client.md'),
-    ...settingsOf(page),
-  } as Configuration;
-  const [{ binding, service, entrypoint }] = services;
-  const common = { modules: true as const, compatibilityDate: own.compatibility_date };
-  const store = {
-    ...common,
+  return {
+    modules: true as const,
+    compatibilityDate: own.compatibility_date,
     name: own.name,
     script: file(script),
     compatibilityFlags: own.compatibility_flags,
@@ -69,14 +69,53 @@ export function inProduction({ project, script, toml, page, source }: Site) {
       ...own.vars,
       ...vars,
       ...SHARED_SECRETS,
-      ETCD_ROOT_PASSWORD: 'secret',
+      ETCD_ROOT_PASSWORD: ROOT_PASSWORD,
       ETCD_LOG_LEVEL: 'error',
     },
     durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
   };
+}
+
+/** Runs that deployment at a URL, for Workers that have only that URL and a password. */
+export async function atUrl(site: Store) {
+  const store = storeOf(site);
+  const miniflare = launchMiniflare(store);
+  const { origin: url } = await miniflare.ready;
+  const run = async (source: string, password: string): Promise<string> => {
+    const app = launchMiniflare({
+      modules: true,
+      compatibilityDate: store.compatibilityDate,
+      script: bundled(source, site.project),
+      bindings: { ETCD_URL: url, ETCD_PASSWORD: password },
+    });
+    try {
+      return await bodyOf(await app.dispatchFetch('http://app/'));
+    } finally {
+      await app.dispose();
+    }
+  };
+  return { url, run, close: () => miniflare.dispose() };
+}
+
+/** @throws if the Worker of an example has failed */
+export async function bodyOf(response: Pick<Response, 'ok' | 'status' | 'text'>): Promise<string> {
+  const body = await response.text();
+  assert(response.ok, `the example failed with ${response.status}: ${body}`);
+  return body;
+}
+
+/** Runs that deployment, and a Worker that binds it. */
+export function inProduction({ project, script, toml, page, source }: Site) {
+  const { services, vars } = {
+    ...settingsOf('docs/guide/client.md'),
+    ...settingsOf(page),
+  } as Configuration;
+  const [{ binding, service, entrypoint }] = services;
+  const store = storeOf({ project, script, toml }, vars);
   const serviceBindings = { [binding]: { name: service, entrypoint } };
   const bound = {
-    ...common,
+    modules: true as const,
+    compatibilityDate: store.compatibilityDate,
     name: 'app',
     routes: ['app/*'],
     script: bundled(source ?? COUNTER, project),

@@ -12,7 +12,7 @@ import { sendSignal } from '../../src/node/supervisor/process.ts';
 import { workerBundle } from '../../src/node/worker_bundle.mjs';
 import { assert, must } from '../../src/shared/lib/assert.ts';
 import { type Block, read, root } from './markdown.ts';
-import { embedded, inProduction } from './production.ts';
+import { bodyOf, embedded, inProduction } from './production.ts';
 
 export const LANGUAGES = ['sh', 'ts', 'js'];
 const PORTS = ['2379', '22379', '32379'];
@@ -87,6 +87,12 @@ export class Reader {
     ]);
   }
 
+  /** The installed Worker and its configuration. */
+  get store() {
+    const script = 'node_modules/edgetcd/dist/index.js';
+    return { project: this.#directory, script, toml: 'store.toml' };
+  }
+
   save(name: string, text: string): void {
     writeFileSync(this.#path(name), text);
   }
@@ -130,12 +136,9 @@ export class Reader {
   /** Runs the example in a Worker with production's settings. @returns the body of its response */
   async runInWorker({ code, directives }: Block, page: string, shape: Shape): Promise<string> {
     const source = workerOf(`${directives.given ?? ''}\n${code}`, 'streams' in directives);
-    const script = 'node_modules/edgetcd/dist/index.js';
-    const options = { project: this.#directory, script, toml: 'store.toml', page, source };
+    const options = { ...this.store, page, source };
     await using site = shape === 'bound' ? inProduction(options) : embedded(options);
-    const response = await site.fetch('http://app/');
-    const body = await response.text();
-    assert(response.ok, `the example failed with ${response.status}: ${body}`);
+    const body = await bodyOf(await site.fetch('http://app/'));
     if (/async scheduled\(/.test(source)) {
       assert((await site.scheduled()).outcome === 'ok', 'the cron trigger of the example runs');
     }
