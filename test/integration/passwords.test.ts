@@ -308,6 +308,12 @@ describe.each([
       expect(watch.received.filter((line) => line.includes('"events"'))).toHaveLength(2);
       expect((await inSession[Symbol.asyncIterator]().next()).done).toBe(false);
       expect(outlets['attachments']).toHaveBeenCalled();
+      // As with a token, an open watch needs only the permissions of its user.
+      await changePassword(site);
+      await slow.sleep(REST_MS);
+      await statusOf(site, cluster + PUT, NEWER);
+      await slow.sleep(1_000);
+      expect(watch.received.filter((line) => line.includes('"events"'))).toHaveLength(4);
     }));
 
   it.each([

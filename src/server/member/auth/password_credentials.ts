@@ -3,7 +3,7 @@ import type { PasswordCredential } from '../../../shared/api/call.ts';
 import type { ReaderNode } from '../raft_node/reader_node.ts';
 import type { CredentialCache } from './credential_cache.ts';
 import type { KnownPasswords } from './known_passwords.ts';
-import { receiptOf, userOfReceipt } from './receipts.ts';
+import { readReceipt, receiptOf } from './receipts.ts';
 
 /**
  * Turns the password of a request, or its receipt, into a credential. Unlike a login, that writes
@@ -43,7 +43,10 @@ export class PasswordCredentials {
     const { revision } = this.#node.machine.auth;
     const credential = await this.#verifyHere(token);
     if (credential !== null) return credential;
-    // Another member may have applied later changes of users.
+    // Another member may have applied later changes of users, and a receipt tells whether they
+    // matter. A replica applies nothing until its watches have resumed, so these must not wait.
+    const mayLag = isPassword(token) || (readReceipt(token)?.passwordRevision ?? 0) > revision;
+    if (!mayLag) return null;
     await this.#catchUp();
     return this.#node.machine.auth.revision === revision ? null : this.#verifyHere(token);
   }
@@ -57,7 +60,7 @@ export class PasswordCredentials {
 
   async #verifyHere(token: string): Promise<PasswordCredential | null> {
     const sent = userPasswordOf(token);
-    const username = isPassword(token) ? sent?.user : userOfReceipt(token);
+    const username = (sent ?? readReceipt(token))?.user;
     if (username === undefined) return null;
     // The user may change during the hash, so the credential names the state before it.
     const { auth } = this.#node.machine;

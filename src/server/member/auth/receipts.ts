@@ -5,24 +5,26 @@ import type { User } from '../../state/auth/auth_records.ts';
 
 /**
  * A WebSocket outlasts its instance, but no password may be stored. So the member saves a receipt
- * in its place: the user's name, and a digest of the hash that the password has matched. (A
- * revision would not do, because after a restore another password may get the same one.)
+ * in its place: the user's name, the revision of the password, and a digest of its hash. The
+ * revision alone would not do, because after a restore another password may get the same one.
  *
  * Anybody who has a backup can compute a receipt. It therefore counts only in a context that also
  * has it as `receipt`, which no client can set.
  */
 
-const FORM = /^receipt \w+ (.*)$/s;
+const FORM = /^receipt (\d+) \w+ (.*)$/s;
 
 /** Stands for a password that was wrong, or that no member has verified. */
 const NO_RECEIPT = 'receipt';
 
-export function receiptOf({ name, passwordHash }: User): string {
-  return `receipt ${digestOf(passwordHash)} ${name}`;
+export function receiptOf({ name, passwordRevision, passwordHash }: User): string {
+  return `receipt ${passwordRevision} ${digestOf(passwordHash)} ${name}`;
 }
 
-export function userOfReceipt(receipt: string): string | undefined {
-  return FORM.exec(receipt)?.[1];
+/** Null for any other text. */
+export function readReceipt(token: string): { user: string; passwordRevision: number } | null {
+  const [, revision, user] = FORM.exec(token) ?? [];
+  return user === undefined ? null : { user, passwordRevision: Number(revision) };
 }
 
 /** Whether an earlier instance has removed the password of this context. */
