@@ -137,8 +137,9 @@ async function plainCalls(url: string, etcd: Etcd, round: number) {
   const [name, key] = [`queue/${round}`, encode(`plain/${round}`)];
   const held = await etcd.lock(name).ttl(60).acquire();
   const { ID } = await post('/v3/lease/grant', { TTL: 60 });
-  const waiter = post('/v3/lock/lock', { name: encode(name), lease: ID });
   // In the first round the member has sent the head of its response.
+  const accept = `application/json; heartbeats=${round === 0}`;
+  const waiter = post('/v3/lock/lock', { name: encode(name), lease: ID }, { accept });
   await sleep(round === 0 ? 6_000 : 500);
   return async () => {
     const put = post('/v3/kv/put', { key }, { 'idempotency-key': `key ${round}` });

@@ -53,6 +53,13 @@ describe('the OpenAPI document', () => {
     expect(unserved).toEqual([]);
   });
 
+  it('takes a token or a password', () => {
+    expect(document).toMatchObject({
+      security: [{}, { token: [] }, { password: [] }],
+      components: { securitySchemes: { password: { type: 'http', scheme: 'basic' } } },
+    });
+  });
+
   it('names each operation once, and defines all that it refers to', () => {
     const names = operations.map(({ operationId }) => operationId);
     expect(new Set(names).size).toBe(names.length);
