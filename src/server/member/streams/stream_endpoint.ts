@@ -1,5 +1,6 @@
 import type { CallReply } from '../../../shared/api/call.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
+import { encodeError } from '../../../shared/api/errors/error_body.ts';
 import { methodOf } from '../../../shared/api/methods.ts';
 import { EARLY_HEAD, encodeHints, type StreamCall } from '../../../shared/api/stream_call.ts';
 import { limits } from '../../../shared/config.ts';
@@ -49,7 +50,10 @@ export class StreamEndpoint {
   /** The next message after this time makes the instance check that it is current. */
   #checkMs = 0;
   #running: RunningStreams | null = null;
+  /** The open responses of the v2 API. */
   readonly #waits = new Set<StreamingResponse>();
+  /** The open responses of unary methods that wait, such as a lock. */
+  readonly #waitingCalls = new Set<StreamingResponse>();
 
   /** @param checkCurrent throws in an instance of the object that another one has replaced */
   constructor(
@@ -79,6 +83,15 @@ export class StreamEndpoint {
     for (const response of this.#waits) response.abort('the member stops');
     this.#waits.clear();
     this.#running = null;
+  }
+
+  /**
+   * The instance ends: responds to the calls that wait. Their keys stay in their queues, as after
+   * a crash. {@link stop} leaves the calls open, so that the gateway can move them to a peer.
+   */
+  endWaitingCalls(): void {
+    const reply = { ...encodeError(EtcdError.of('stopped')), leader: null, retry: false };
+    for (const response of this.#waitingCalls) finishWait(response, reply);
   }
 
   get sockets(): SocketPings {
@@ -229,20 +242,26 @@ export class StreamEndpoint {
     const isRare = isCrowd && dispatcher.member.quorumCheck?.isSoleVoter;
     if (!isRare) streamingResponse.heartbeatMs = limits.streamSweepMs / 2;
     streamingResponse.whenGone(() => hungUp.abort());
-    streamingResponse.whenOver(() => streams.forget(streamingResponse));
+    this.#waitingCalls.add(streamingResponse);
+    streamingResponse.whenOver(() => {
+      this.#waitingCalls.delete(streamingResponse);
+      streams.forget(streamingResponse);
+    });
     streams.addHeartbeat(streamingResponse);
     whenAborted(signal, () => streamingResponse.hungUp());
     // Until its head arrives, a call takes one of the six connections of the gateway's request,
     // which the holder of the lock may need for its release.
     const onKept = () => streamingResponse.write('\n');
-    inBackground(
-      dispatcher.call(path, body, { ...context, onKept }, hungUp.signal).then((reply) => {
-        const text = streamingResponse.begun ? JSON.stringify(reply) : reply.body;
-        streamingResponse.finish(reply.status, text, encodeHints(reply));
-      }),
-    );
+    const replied = dispatcher.call(path, body, { ...context, onKept }, hungUp.signal);
+    inBackground(replied.then((reply) => finishWait(streamingResponse, reply)));
     return streamingResponse.takeResponse();
   }
+}
+
+/** After an early head, the body has the whole reply with its status. */
+function finishWait(response: StreamingResponse, reply: CallReply): void {
+  const text = response.begun ? JSON.stringify(reply) : reply.body;
+  response.finish(reply.status, text, encodeHints(reply));
 }
 
 /** Also calls back for a signal that was aborted before, which fires no event. */
