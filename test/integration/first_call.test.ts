@@ -138,7 +138,7 @@ it('the first login succeeds after a deploy has brought the root password', () =
   run({ variables: { ALLOW_NONE_AUTHENTICATION: '', EDGETCD_CLUSTERS: '' } }, async (slow) => {
     const logIn = () =>
       send(slow, 'POST /v3/auth/authenticate', { name: 'root', password: PASSWORD });
-    expect((await logIn()).text).toContain('this deployment is closed');
+    expect((await logIn()).text).toMatch(/this deployment is closed.*20 seconds.*five minutes/);
     await slow.sleep(60_000);
     slow.site.deploy(Reflect.get(globalThis, 'loadWorker'), { ETCD_ROOT_PASSWORD: PASSWORD });
     slow.forget();

@@ -221,7 +221,9 @@ export const ERRORS = {
     Code.unavailable,
     `${CLOSED}: set the secret ETCD_ROOT_PASSWORD to have authentication enabled, or ` +
       'ALLOW_NONE_AUTHENTICATION=yes to serve everyone who can reach it; the Worker that ' +
-      "contains it can use gateway.binding(env, { role: 'root' })",
+      "contains it can use gateway.binding(env, { role: 'root' }). On Cloudflare, a new " +
+      'secret or variable reaches the members after 20 seconds without any request, or else ' +
+      'within five minutes',
   ],
   incompleteCopy: [
     Code.failedPrecondition,
