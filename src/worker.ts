@@ -1,10 +1,10 @@
 import { WorkerEntrypoint } from 'cloudflare:workers';
-import { createGateway } from './server/gateway/app.ts';
+import { createStandaloneGateway } from './server/gateway/app.ts';
 import type { GatewayEnv } from './server/gateway/gateway_config.ts';
 
 export { EtcdMember } from './server/object/durable_object.ts';
 
-const gateway = createGateway();
+const gateway = createStandaloneGateway();
 
 /** The entrypoint for service bindings. It has no public route, so a binding is a credential. */
 export class EtcdService extends WorkerEntrypoint<GatewayEnv> {

@@ -33,7 +33,20 @@ const linked = {
     link('operate', env, context).fetch(request),
 };
 
-export const createGateway = real?.createGateway ?? (() => linked);
+/**
+ * The test's cluster runs the standalone Worker, which has the owner's route. As a mount at the
+ * root it has none, like the gateway of an app.
+ */
+const embedded = {
+  ...linked,
+  fetch(request: Request, env: Env, context?: object) {
+    const given = context ?? { waitUntil: () => {} };
+    const options = 'waitUntil' in given ? { context: given } : given;
+    return linked.fetch(request, env, { path: '', ...options });
+  },
+};
+
+export const createGateway = real?.createGateway ?? (() => embedded);
 
 /** Only the platform creates members and entrypoints. */
 export const EtcdMember = real?.EtcdMember ?? class {};

@@ -62,6 +62,14 @@ export async function adviceOnEndpoint(target: Target): Promise<Failure | null> 
   // A proxy in front of a cluster may pass on only POST. The command's own error then says more.
   if (reply.status === 405) return null;
   if (/"etcdserver"|"code":\d+,"message"|"message":"edgetcd: /.test(reply.text)) return null;
+  // The gateway itself has responded, so the Worker is the standalone one.
+  if (reply.status === 404 && isOwnerUrl(url) && !target.replies.areForeign) {
+    return new Failure(
+      `${url} does not exist: the standalone Worker has the owner's route once you set its secret ` +
+        'EDGETCD_OPERATOR_TOKEN, unless ALLOW_NONE_AUTHENTICATION is yes. See ' +
+        'node_modules/edgetcd/docs/operation/production.md',
+    );
+  }
   const route = await findOwnerRoute(target, url);
   if (route !== null) {
     const way = `its gateway is at ${route}: run \`npx edgetcd login ${route} --as prod --here\``;

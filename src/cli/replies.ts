@@ -1,10 +1,12 @@
-import { OWNER_CHALLENGE } from '../shared/api/owner_route.ts';
+import { OWNER_CHALLENGE, OWNER_PATH } from '../shared/api/owner_route.ts';
 import type { Fetch } from './http_fetch.ts';
 
 /** What the responses to a command have shown about its endpoint. */
 export class Replies {
   /** The scheme that a guard in front of the gateway wants. etcd 3.4 takes a token only without. */
   scheme: '' | 'Bearer ' = '';
+  /** Whether a path of the owner's route was not found, so that the Worker may lack the route. */
+  mayLackRoute = false;
   #hasAny = false;
   #hasMark = false;
 
@@ -34,6 +36,7 @@ export class Replies {
         response = await fetch(url, withScheme());
       }
       this.#hasAny = true;
+      this.mayLackRoute ||= response.status === 404 && `${url}`.includes(`${OWNER_PATH}/`);
       const allowed = response.headers.get('access-control-allow-headers') ?? '';
       this.#hasMark ||=
         allowed.startsWith('accept, content-type, authorization') ||

@@ -60,7 +60,7 @@ export async function run(argv: readonly string[], streams = streamsOf()): Promi
 /** The better error for a command that has failed because of its target; or null. */
 async function adviceOn(task: Task | undefined): Promise<Failure | null> {
   const targets = task?.targets.splice(0) ?? [];
-  const target = targets.find(({ replies }) => replies.areForeign);
+  const target = targets.find(({ replies }) => replies.areForeign || replies.mayLackRoute);
   return target ? (await import('./endpoint_advice.ts')).adviceOnEndpoint(target) : null;
 }
 

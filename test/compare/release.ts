@@ -75,15 +75,17 @@ const gatewayPerIsolate: Plugin = {
   name: 'gateways',
   setup: ({ onLoad }) =>
     onLoad({ filter: /src.worker\.ts$/ }, ({ path }) => {
+      const source = readFileSync(path, 'utf8');
+      const created = must(/^const gateway = (.*);$/m.exec(source)?.[1], 'it creates a gateway');
       const separate = `const gateways = new WeakMap();
         const of = ({ MEMBER }) =>
-          gateways.get(MEMBER) ?? gateways.set(MEMBER, createGateway()).get(MEMBER);
+          gateways.get(MEMBER) ?? gateways.set(MEMBER, ${created}).get(MEMBER);
         export default {
           ...gateway,
           fetch: (request, env, options) => of(env).fetch(request, env, options),
           binding: (env, options) => of(env).binding(env, options),
         };`;
-      const [before, after] = readFileSync(path, 'utf8').split('export default gateway;');
+      const [before, after] = source.split('export default gateway;');
       return { contents: before + separate + must(after, 'it exports a gateway'), loader: 'ts' };
     }),
 };

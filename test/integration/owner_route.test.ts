@@ -1,12 +1,15 @@
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { createGateway } from '../../src/build/node_entry.ts';
+import { PORT_HEADER } from '../../src/shared/api/member_port.ts';
 import { OWNER_LINE } from '../../src/shared/api/owner_route.ts';
 import { FEATURE_LEVEL, levelOf } from '../../src/shared/config/features.ts';
+import { Certificates, hasOpenssl } from '../e2e/certificates.ts';
 import { runHere, scratchDirectory } from '../support/cli/run.ts';
 import { sped } from '../support/testing/backups.ts';
 import { OPERATOR_TOKEN, releaseOf, Site, THIS_CHECKOUT } from '../support/testing/site.ts';
 
-/** The ways into a Worker that embeds edgetcd, with the settings of a new project. */
+/** The ways into a Worker with the settings of a new project, embedding or standalone. */
 
 const release = await releaseOf();
 
@@ -57,11 +60,20 @@ class App extends Site {
 const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
 const RANGE = { method: 'POST', body: '{"key_utf8":"a"}' };
 
-describe("the owner's route", () => {
-  const paths = ['/version', '/health', '/metrics', '/restore', '/raft', '/clusters', '/v2/keys/a']
-    .concat('/v3/keys/a', '/v3/auth/authenticate', '/clusters/a/v3/keys/a', '/v3/session', '/')
-    .map((path) => `http://app/edgetcd${path}`);
+const paths = ['/version', '/health', '/metrics', '/restore', '/raft', '/clusters', '/v2/keys/a']
+  .concat('/v3/keys/a', '/v3/auth/authenticate', '/clusters/a/v3/keys/a', '/v3/session', '/')
+  .concat('/backups', '/snapshot', '/kv', '/members', '/openapi.json', '/v3/kv/put', '/v3/watch')
+  .map((path) => `http://app/edgetcd${path}`);
 
+/** The statuses with which the paths of the route respond to such requests. */
+async function statusesAt(worker: Site['binding'], headers: Record<string, string>) {
+  const responses = ['GET', 'POST', 'OPTIONS'].flatMap((method) =>
+    paths.map((url) => worker.fetch(url, { method, headers })),
+  );
+  return [...new Set((await Promise.all(responses)).map(({ status }) => status))];
+}
+
+describe("the owner's route", () => {
   it.each([
     ['no secret is set', '', bearer(''), 403],
     ['the secret is short', 'short', bearer('short'), 403],
@@ -86,7 +98,8 @@ describe("the owner's route", () => {
     const app = new App({ ETCD_ROOT_PASSWORD: 'secret' });
     await app.hurry(app.own().put('a', '1'));
     const init = { ...RANGE, headers: bearer(OPERATOR_TOKEN) };
-    const send = (path: string) => app.hurry(app.binding.fetch(`http://app${path}`, init));
+    const send = (path: string) =>
+      app.hurry(createGateway().fetch(new Request(`http://app${path}`, init), app.env as never));
     expect((await send('/edgetcd/v3/kv/range')).status).toBe(404);
     expect((await send('/v3/kv/range')).ok).toBe(false);
   });
@@ -184,6 +197,115 @@ describe("the owner's route", () => {
     const app = new App();
     const url = await app.open();
     expect((await app.run(`ls --endpoints ${url}`)).errors).toContain(`login ${url}/edgetcd`);
+  });
+});
+
+describe('the standalone Worker', () => {
+  const CLOSED = { ETCD_ROOT_PASSWORD: 'secret' };
+  const auth = { username: 'root', password: 'secret' };
+  const SECRET = { EDGETCD_OPERATOR_TOKEN: OPERATOR_TOKEN };
+  const tokenOfRoot = async (app: App) => {
+    const login = { name: 'root', password: 'secret' };
+    return (await app.hurry(app.client().call('/v3/auth/authenticate', login))).token;
+  };
+
+  it("serves the owner's commands once it has the secret", async () => {
+    const app = new App(CLOSED);
+    await app.hurry(app.client({ auth }).put('visits', '1'));
+    const url = await app.url();
+    await app.logIn();
+    expect(await app.output('profiles')).toContain(`${url}/edgetcd`);
+    expect(await app.output('ls')).toContain('visits');
+    await app.output('cluster create _rehearsal');
+  });
+
+  it("refuses every other credential at the owner's route", async () => {
+    const app = new App(CLOSED);
+    const others = [{}, bearer(`${OPERATOR_TOKEN}0`), { cookie: `token=${OPERATOR_TOKEN}` }];
+    const basic = (login: string) => ({ authorization: `Basic ${btoa(login)}` });
+    others.push(basic('root:secret'), basic(`root:${OPERATOR_TOKEN}`));
+    for (const headers of others) expect(await statusesAt(app.binding, headers)).toEqual([401]);
+    const page = { ...bearer(OPERATOR_TOKEN), origin: 'https://other.example' };
+    expect(await statusesAt(app.binding, page)).toEqual([403]);
+    expect(app.reached).toEqual([]);
+    expect(await statusesAt(app.binding, bearer(await tokenOfRoot(app)))).toEqual([401]);
+  });
+
+  it.each([
+    ['without the secret', { EDGETCD_OPERATOR_TOKEN: '' }, {}, undefined],
+    ['if it is open to everyone', { ALLOW_NONE_AUTHENTICATION: 'yes' }, {}, undefined],
+    ['at the port of the peers', {}, { [PORT_HEADER]: 'peers' }, undefined],
+    ['at the port of the metrics', {}, { [PORT_HEADER]: 'metrics' }, undefined],
+    ['for a service binding', { EDGETCD_BINDING_ROLES: 'root' }, {}, { bindingProps: {} }],
+    ['as a mount', {}, {}, { role: 'root' }],
+  ])('has no such route %s', async (_, variables, header, options) => {
+    const worker = new App(variables).door('fetch', options);
+    const init = { ...RANGE, headers: { ...bearer(OPERATOR_TOKEN), ...header } };
+    expect((await worker.fetch('http://app/edgetcd/v3/kv/range', init)).status).toBe(404);
+  });
+
+  it('names the secret to a command that misses the route', async () => {
+    const app = new App({ ...CLOSED, EDGETCD_OPERATOR_TOKEN: '' });
+    const { errors } = await app.run(`ls --endpoints ${await app.url()}/edgetcd`, SECRET);
+    expect(errors).toContain('once you set its secret EDGETCD_OPERATOR_TOKEN');
+    expect((await app.run(`login ${await app.url()} --as prod`, SECRET)).code).not.toBe(0);
+  });
+
+  it("saves the logins of users with its own URL, beside the owner's", async () => {
+    const app = new App(CLOSED);
+    const url = await app.url();
+    const logins = { user: '--user root:secret', token: `--token ${await tokenOfRoot(app)}` };
+    for (const [name, flags] of Object.entries(logins)) {
+      expect(await app.run(`login ${url} --as ${name} ${flags}`, SECRET)).toMatchObject({
+        code: 0,
+      });
+    }
+    await app.logIn();
+    await app.output('login --as user');
+    const profiles = (await app.output('profiles')).replace(/ {2}project .*/g, '');
+    expect(profiles.trimEnd().split('\n')).toEqual([
+      `* user  ${url}  user root`,
+      `  token  ${url}`,
+      `  prod  ${url}/edgetcd`,
+    ]);
+  });
+
+  it.runIf(hasOpenssl)('saves the login of a client certificate without the secret', async () => {
+    const app = new App(CLOSED);
+    // As the TLS port of a self-hosted member, the server knows the user of a request to the API.
+    const url = await app.url({
+      fetch: (to, init) =>
+        (`${to}`.includes('/edgetcd/') ? app.binding : app.roleBinding('root')).fetch(to, init),
+    });
+    const { cert, key } = new Certificates(scratchDirectory()).issue('ann');
+    await app.output(`login ${url} --as ann --cert ${cert} --key ${key}`);
+    expect(await app.output('profiles')).not.toContain(`${url}/edgetcd`);
+  });
+
+  it('ends the calls that wait for a lock or an election before a restore', async () => {
+    const app = new App(CLOSED, 3);
+    await app.url();
+    const etcd = app.own();
+    for (const ID of [1n, 2n]) await app.hurry(etcd.call('/v3/lease/grant', { ID, TTL: 3_600 }));
+    const wait = async (path: string, lease: number) => {
+      const init = { method: 'POST', body: JSON.stringify({ name: btoa(path), lease }) };
+      const response = await app.door('binding', { role: 'root' }).fetch(`http://app${path}`, init);
+      const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+      // After an early status, blank lines come before the outcome.
+      for (;;) {
+        const { value = 'nothing' } = (await reader?.read()) ?? {};
+        if (value.trim() !== '') return value;
+      }
+    };
+    const methods = ['/v3/lock/lock', '/v3/election/campaign'];
+    for (const path of methods) await app.hurry(wait(path, 1));
+    await app.logIn();
+    const file = join(scratchDirectory(), 'a.db');
+    await app.output(`snapshot ${file}`);
+    const waiters = methods.map((path) => wait(path, 2));
+    await app.clock.advance(1_000);
+    await app.output(`restore --in-place --snapshot ${file}`);
+    for (const waiter of waiters) expect(await app.hurry(waiter)).toContain('server stopped');
   });
 });
 

@@ -122,12 +122,17 @@ export interface Settings {
   readonly named: NamedClusterSettings;
 }
 
+/** {@link Settings.open}, for a caller that must not fail on an error in another variable. */
+export function isOpen(env: GatewayVariables): boolean {
+  return env.ALLOW_NONE_AUTHENTICATION === 'yes';
+}
+
 /** @throws SettingsError */
 export function settingsOf(env: GatewayVariables): Settings {
   const read = new EnvReader<keyof GatewayVariables>(env);
   // `errors` selects API requests that failed with a server error.
   read.choice('EDGETCD_ACCESS_LOG', ['off', 'errors', 'all'], 'off');
-  const open = env.ALLOW_NONE_AUTHENTICATION === 'yes';
+  const open = isOpen(env);
   const settings = {
     cluster: env.EDGETCD_CLUSTER || defaults.clusterName,
     members: membersOf(env),

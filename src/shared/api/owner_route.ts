@@ -1,4 +1,4 @@
-/** The owner's route: the part of an app's URL at which `gateway.operate` serves all commands. */
+/** The owner's route: the part of a Worker's URL at which `gateway.operate` serves all commands. */
 export const OWNER_PATH = '/edgetcd';
 
 /** Its paths in `assets.run_worker_first` of a Worker's configuration. */

@@ -1,13 +1,23 @@
 import type { Admission } from '../../../shared/api/call.ts';
 import { asOperator } from '../../../shared/api/clusters/access.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
+import { PORT_HEADER } from '../../../shared/api/member_port.ts';
 import { OWNER_CHALLENGE } from '../../../shared/api/owner_route.ts';
 import { limits } from '../../../shared/config.ts';
 import { equalSecrets } from '../../../shared/lib/constant_time.ts';
 import { pageContext } from '../call_context.ts';
-import type { GatewayEnv } from '../gateway_config.ts';
+import { type GatewayEnv, isOpen } from '../gateway_config.ts';
 import { isOwnPage } from '../http/foreign_page.ts';
 import { errorResponse } from '../http/responses.ts';
+
+/**
+ * Whether the standalone Worker has the owner's route. An open deployment needs no secret, and
+ * `edgetcd login` would ask for one if it found the route. A self-hosted member runs this Worker
+ * too, and its ports for peers and metrics serve only their own paths.
+ */
+export function standaloneHasRoute(request: Request, env: GatewayEnv): boolean {
+  return !!env.EDGETCD_OPERATOR_TOKEN && !isOpen(env) && !request.headers.has(PORT_HEADER);
+}
 
 /**
  * Decides on a request at the owner's route. It asks no member, so a stranger wakes no cluster, and
