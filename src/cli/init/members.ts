@@ -9,8 +9,13 @@ export const MEMBER_CHOICES: Readonly<Record<number, string>> = {
 
 export const DEFAULT_MEMBERS = 3;
 
-export function initialCluster(members: number): string {
+function initialCluster(members: number): string {
   return Array.from({ length: members }, (_, i) => `m${i + 1}=do://m${i + 1}`).join();
+}
+
+/** A wrangler file of a template, with this many members instead of the default. */
+export function withMembers(text: string, members: number): string {
+  return text.replace(initialCluster(DEFAULT_MEMBERS), initialCluster(members));
 }
 
 export function variablesFor(members: number): Readonly<Record<string, string>> {

@@ -5,7 +5,7 @@ import { CONFIGURATIONS, TYPED_CONFIGURATION } from '../../node/common/wrangler_
 import { BYTE_ORDER_MARK } from '../../shared/wrangler/read_file.ts';
 import { type Change, ManualEdit } from './change.ts';
 import { exportMember, isPackageEntry, OWN_MAIN, SOURCE } from './main_module.ts';
-import { DEFAULT_MEMBERS, initialCluster } from './members.ts';
+import { DEFAULT_MEMBERS, withMembers } from './members.ts';
 import { NO_TEST } from './next_steps.ts';
 import { hasOwnTests } from './own_tests.ts';
 import { isOperable, ROUTE_BY_HAND, withOwnerRoute } from './owner_route.ts';
@@ -68,34 +68,14 @@ export function planProject(
   spec: string,
   members = DEFAULT_MEMBERS,
 ): Plan {
-  const changes: Change[] = [];
-  const manual: string[] = [];
-  const notes: string[] = [];
-  const attempt = (plan: () => readonly (Change | null)[]): void => {
-    try {
-      changes.push(...plan().flatMap((change) => (change ? [inOwnForm(change)] : [])));
-    } catch (error) {
-      if (!(error instanceof ManualEdit)) throw error;
-      manual.push(error.message);
-    }
-  };
-  const read = (path: string) => textOf(join(directory, path))?.replace(MARK, '') ?? null;
-  const inOwnForm = (change: Change) => inFormOf(textOf(join(directory, change.path)), change);
-  const project = { directory, read, manual };
-  const fromTemplate = (path: string): string => readFileSync(join(template, path), 'utf8');
-
-  const configuration = [...CONFIGURATIONS, TYPED_CONFIGURATION].find(
-    (path) => read(path) !== null,
-  );
-  const manifest = fromTemplate('package.json').replace('my-worker', nameOf(directory));
+  const configuration = configurationIn(directory);
   const isWorker = configuration !== undefined;
   const hasTests = hasOwnTests(directory, isWorker);
-  attempt(() => [planManifest(read('package.json'), manifest, { isWorker, hasTests }, spec)]);
-  // The package has it under another name, because npm leaves out files named .gitignore.
-  const ignored = existsSync(join(template, 'gitignore')) ? 'gitignore' : '.gitignore';
-  attempt(() => [planIgnored(read('.gitignore'), fromTemplate(ignored))]);
+  const project = beginPlan(directory, template, spec, { isWorker, hasTests });
+  const { changes, manual, attempt, read, fromTemplate } = project;
+  const notes: string[] = [];
   if (configuration === undefined) {
-    changes.push(...planFiles(project, fromTemplate, members, hasTests));
+    changes.push(...planFiles(project, members, hasTests));
     if (read(MAIN) !== null) attempt(() => [planMain(MAIN, exportMember(MAIN, read), project)]);
     return { changes, manual, notes: hasTests ? [OWN_TESTS] : [], setsMembers: true };
   }
@@ -106,7 +86,7 @@ export function planProject(
     setsMembers = rest.setsMembers;
     manual.push(...rest.manual);
     notes.push(...rest.notes);
-    if (change !== null) changes.push(inOwnForm(change));
+    attempt(() => [change]);
     const exported = exportMember(main, read);
     const own = configuration === TYPED_CONFIGURATION ? '' : `{ config: '${configuration}' }`;
     const test = fromTemplate(FIRST_TEST).replace("{ config: 'wrangler.toml' }", own);
@@ -117,6 +97,39 @@ export function planProject(
   return { changes, manual, notes, setsMembers };
 }
 
+/** The name of the file that configures the directory's Worker, if it has one. */
+export function configurationIn(directory: string): string | undefined {
+  return [...CONFIGURATIONS, TYPED_CONFIGURATION].find((path) => existsSync(join(directory, path)));
+}
+
+/** Plans what every project needs: the package in its package.json, and its .gitignore. */
+export function beginPlan(
+  directory: string,
+  template: string,
+  spec: string,
+  tools: Tools,
+): Project {
+  const changes: Change[] = [];
+  const manual: string[] = [];
+  const inOwnForm = (change: Change) => inFormOf(textOf(join(directory, change.path)), change);
+  const attempt: Project['attempt'] = (plan) => {
+    try {
+      changes.push(...plan().flatMap((change) => (change ? [inOwnForm(change)] : [])));
+    } catch (error) {
+      if (!(error instanceof ManualEdit)) throw error;
+      manual.push(error.message);
+    }
+  };
+  const read = (path: string) => textOf(join(directory, path))?.replace(MARK, '') ?? null;
+  const fromTemplate = (path: string): string => readFileSync(join(template, path), 'utf8');
+  const manifest = fromTemplate('package.json').replace('my-worker', nameOf(directory));
+  attempt(() => [planManifest(read('package.json'), manifest, tools, spec)]);
+  // The package has it under another name, because npm leaves out files named .gitignore.
+  const ignored = existsSync(join(template, 'gitignore')) ? 'gitignore' : '.gitignore';
+  attempt(() => [planIgnored(read('.gitignore'), fromTemplate(ignored))]);
+  return { directory, changes, manual, attempt, read, fromTemplate };
+}
+
 function planConfiguration(directory: string, path: string, text: string, members: number) {
   return path === TYPED_CONFIGURATION
     ? { ...readTypedConfiguration(text, members), notes: [] }
@@ -125,8 +138,7 @@ function planConfiguration(directory: string, path: string, text: string, member
 
 /** The files of a new project that the directory lacks. */
 function planFiles(
-  { directory, read }: Project,
-  fromTemplate: (path: string) => string,
+  { directory, read, fromTemplate }: Project,
   members: number,
   hasTests: boolean,
 ): Change[] {
@@ -135,8 +147,7 @@ function planFiles(
   return FILES.filter((path) => isWanted(path) && read(path) === null).map((path) => {
     const content = fromTemplate(path).replace('my-worker', nameOf(directory));
     if (path !== 'wrangler.toml') return { path, content, adds: null };
-    const sized = content.replace(initialCluster(DEFAULT_MEMBERS), initialCluster(members));
-    return { path, content: fitTemplate(directory, sized), adds: null };
+    return { path, content: fitTemplate(directory, withMembers(content, members)), adds: null };
   });
 }
 
@@ -154,10 +165,21 @@ function inFormOf(old: string | null, change: Change): Change {
   return { ...change, content: (MARK.test(old) ? BYTE_ORDER_MARK : '') + lines };
 }
 
+/** A directory, and its plan so far. */
 interface Project {
   readonly directory: string;
-  readonly read: (path: string) => string | null;
+  readonly changes: Change[];
   readonly manual: string[];
+  /** Adds the changes, or else the step that only the user can take. */
+  readonly attempt: (plan: () => readonly (Change | null)[]) => void;
+  readonly read: (path: string) => string | null;
+  readonly fromTemplate: (path: string) => string;
+}
+
+/** Which tools of the template a project does not need. */
+interface Tools {
+  readonly isWorker: boolean;
+  readonly hasTests: boolean;
 }
 
 /** Adds the owner's route to the change of the main module, or else to what the user must do. */
@@ -212,7 +234,7 @@ function nameOf(directory: string): string {
 function planManifest(
   text: string | null,
   template: string,
-  { isWorker, hasTests }: { readonly isWorker: boolean; readonly hasTests: boolean },
+  { isWorker, hasTests }: Tools,
   spec: string,
 ): Change | null {
   const wanted = manifestIn(template);

@@ -8,6 +8,7 @@ import type { Change } from './change.ts';
 import { usesVite } from './next_steps.ts';
 
 interface Configuration {
+  readonly main?: string;
   readonly keep_names?: boolean;
   readonly no_bundle?: boolean;
   readonly find_additional_modules?: boolean;
@@ -19,11 +20,21 @@ interface Configuration {
 const RULE = { type: 'ESModule', globs: ['**/edgetcd-*.js'], fallthrough: true };
 const PACKAGE = join('node_modules', 'edgetcd');
 const OF_THE_TEMPLATE = /^(# Isolates start|(find_additional_modules|base_dir|rules) =) .*\n/gm;
-const IN_THE_PACKAGE = /(^|\/)node_modules\/edgetcd\/dist\/?$/;
+/** The package's directory `dist`, at the start of a path. */
+const IN_THE_PACKAGE = /^(.*\/)?node_modules\/edgetcd\/dist(?=\/|$)/;
 
 const WITHOUT_NAMES =
   'keep_names = false lets the bundler rename the classes and functions of your Worker, and edgetcd ' +
   'does not need it. Removing it changes their names again, so first check that no stored data depends on them';
+
+/** Whether the path in a wrangler file leads into the installed package. */
+export const isInPackage = (path: string): boolean => IN_THE_PACKAGE.test(path);
+
+/** The directory `dist` of the package that the project has installed; or null. */
+export function installedDist(directory: string): string | null {
+  const owner = placesOf(directory).find(has(PACKAGE));
+  return owner === undefined ? null : distOf(directory, owner);
+}
 
 /** Fits the wrangler.toml of a new project to the place of its package. */
 export function fitTemplate(directory: string, toml: string): string {
@@ -33,8 +44,8 @@ export function fitTemplate(directory: string, toml: string): string {
 }
 
 /**
- * Adds the settings that an existing configuration lacks. Of those that it has, it changes only a
- * `base_dir` from which the package has moved away.
+ * Adds the settings that an existing configuration lacks. Of those that it has, it changes only the
+ * paths from which the package has moved away.
  * @param plan what else the file gets
  */
 export function withStartSettings<Plan extends { readonly change: Change | null }>(
@@ -48,14 +59,15 @@ export function withStartSettings<Plan extends { readonly change: Change | null 
   const sections = [before, ...Object.values(before.env ?? {})];
   const notes = sections.some(({ keep_names }) => keep_names === false) ? [WITHOUT_NAMES] : [];
   const missing = sections
-    .map(({ base_dir = '' }) => base_dir)
-    .filter((base) => IN_THE_PACKAGE.test(base) && !existsSync(resolve(directory, base)));
+    .flatMap(({ base_dir = '', main = '' }) => [base_dir, main])
+    .flatMap((named) => IN_THE_PACKAGE.exec(named)?.[0] ?? [])
+    .filter((dist) => !existsSync(resolve(directory, dist)));
   const edit = missing.length > 0 ? followPackage(directory, start, missing) : null;
   if (missing.length > 0 && edit === null) {
-    notes.push(
-      `base_dir names ${missing[0]}, which does not exist: install the packages, or else remove ` +
-        'base_dir, find_additional_modules and the rule for edgetcd-*.js',
-    );
+    const way = isInPackage(before.main ?? '')
+      ? 'and run this command again'
+      : 'or else remove base_dir, find_additional_modules and the rule for edgetcd-*.js';
+    notes.push(`${path} names ${missing[0]}, which does not exist: install the packages, ${way}`);
   }
   const { content, adds } = edit ?? addModules(directory, [path, start], before) ?? {};
   if (content === undefined) return { ...plan, notes };
@@ -65,15 +77,15 @@ export function withStartSettings<Plan extends { readonly change: Change | null 
 
 type Edit = { readonly content: string; readonly adds: string } | null;
 
-/** Wrangler fails if `base_dir` does not exist, as after npm has hoisted the package. */
+/** Wrangler fails if one of its paths does not exist, as after npm has hoisted the package. */
 function followPackage(directory: string, text: string, missing: readonly string[]): Edit {
-  const owner = placesOf(directory).find(has(PACKAGE));
-  if (owner === undefined) return null;
-  const base = distOf(directory, owner);
-  const content = text.replace(/(base_dir["']?\s*[=:]\s*["'])([^"']*)/g, (found, start, old) =>
-    missing.includes(old) ? start + base : found,
+  const dist = installedDist(directory);
+  if (dist === null) return null;
+  const paths = /(?<=(?:base_dir|main|directory)["']?\s*[=:]\s*["'])[^"']*/g;
+  const content = text.replace(paths, (path) =>
+    path.replace(IN_THE_PACKAGE, (old) => (missing.includes(old) ? dist : old)),
   );
-  return content === text ? null : { content, adds: `the package's new place ${base} as base_dir` };
+  return content === text ? null : { content, adds: `the package's new place ${dist}` };
 }
 
 function addModules(

@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { relative, resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { Console } from '../../node/common/console.ts';
@@ -12,6 +13,8 @@ import { DEFAULT_MEMBERS, MEMBER_CHOICES } from '../init/members.ts';
 import { nextSteps } from '../init/next_steps.ts';
 import { packageSpec } from '../init/package_spec.ts';
 import { type Plan, planProject } from '../init/plan.ts';
+import { isStandalone, planStandalone } from '../init/standalone.ts';
+import { ownConfiguration } from './wrangler.ts';
 
 const COMMAND: Command = {
   name: 'npx edgetcd init',
@@ -27,13 +30,21 @@ const COMMAND: Command = {
           fallback: String(DEFAULT_MEMBERS),
           meaning: '1, 3 or 5 members; 1 fits a small app and the Free plan',
         },
+        {
+          flag: 'standalone',
+          meaning: 'Configure edgetcd as a Worker of its own, with its HTTP API',
+        },
         { flag: 'yes', meaning: 'Change existing files without asking' },
         { flag: 'dry-run', meaning: 'Only show what would change' },
       ],
     ],
   ],
   notes: ['It never replaces a file. It shows each change, and asks before it changes a file.'],
-  examples: ['npx edgetcd init', 'npx edgetcd init my-worker --members 1'],
+  examples: [
+    'npx edgetcd init',
+    'npx edgetcd init my-worker --members 1',
+    'npx edgetcd init --standalone',
+  ],
 };
 
 export const commands: Commands<LocalCommand> = { init: { ...COMMAND, run } };
@@ -50,7 +61,11 @@ async function run(argv: readonly string[]): Promise<void> {
   line.check(1);
   const directory = resolve(line.args[0] ?? '.');
   const spec = packageSpec(packageDirectory, directory);
-  const plan = planProject(directory, templateDirectory, spec, members);
+  const given = [directory, templateDirectory, spec, members] as const;
+  const plan =
+    line.isOn('standalone') || isStandalone(directory)
+      ? planStandalone(...given, readFileSync(ownConfiguration, 'utf8'))
+      : planProject(...given);
   show(plan);
   if (plan.setsMembers) console.line(`members ${members}: ${MEMBER_CHOICES[members]}`);
   else if (line.has('members')) console.warning(KEPT_MEMBERS);

@@ -1,0 +1,1 @@
+export function builtConfiguration(toml: string, dist: string): string;
