@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { Miniflare } from 'miniflare';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
@@ -11,6 +11,9 @@ import { parseConfiguration } from '../../src/shared/wrangler/read_file.ts';
 import { launchMiniflare, redeploy } from '../support/miniflare.ts';
 
 interface Configuration {
+  readonly name: string;
+  readonly main: string;
+  readonly migrations: { tag: string }[];
   readonly compatibility_date: string;
   readonly compatibility_flags: string[];
   readonly vars: Record<string, string>;
@@ -42,6 +45,8 @@ export class Account {
   /** In the order of their deployments; a rollback repeats an earlier one. */
   #deployed: Version[] = [];
   #newest: Version | null = null;
+  /** Those that were set before the first deploy. */
+  #firstSecrets: Version['secrets'] = {};
   #deletions = 0;
   #miniflare: Miniflare | null = null;
 
@@ -68,19 +73,22 @@ export class Account {
     const api = `CLOUDFLARE_API_BASE_URL=http://127.0.0.1:${port}`;
     const login = 'CLOUDFLARE_API_TOKEN=none CLOUDFLARE_ACCOUNT_ID=test';
     const env = this.#environment && ` --env ${this.#environment}`;
+    const build = 'real "$@" --dry-run --outdir "$PWD/built"';
+    const isCheckout = existsSync(join(this.#project, 'src/worker.ts'));
     return `${DOCTOR}
+    ${isCheckout ? OF_A_CHECKOUT : OF_THE_PACKAGE}
     npx() {
       case "$*" in
-        'edgetcd deploy${env}') command npx "$@" --dry-run --outdir built && ${send}/deploy ;;
+        'edgetcd deploy${env}') ${build} && ${send}/deploy ;;
         'edgetcd deploy --durable-objects-code-update-mode immediate')
-          command npx "$@" --dry-run --outdir built && ${send}/deploy/immediate ;;
+          ${build} && ${send}/deploy/immediate ;;
         'edgetcd wrangler secret put '*'${env}') ${send}/secret/$5 --data-binary @- ;;
-        'edgetcd wrangler r2 bucket create '*) ${api} ${login} command npx "$@" ;;
+        'edgetcd wrangler r2 bucket create '*) ${api} ${login} real "$@" ;;
         'edgetcd wrangler rollback') ${send}/rollback ;;
         'edgetcd wrangler '* | 'edgetcd deploy'*) echo "the account does not know: $*"; return 1 ;;
         'edgetcd doctor') doctor ;;
-        '--no-install '*) command npx "$@" ;;
-        *) "node_modules/.bin/$1" "\${@:2}" ;;
+        '--no-install '*) real "$@" ;;
+        *) quick "$@" ;;
       esac
     }`;
   }
@@ -92,7 +100,7 @@ export class Account {
 
   /** @param added further secrets, or variables of a test */
   deploy(script: string, added: Version['secrets'] = {}): Promise<void> {
-    const secrets = { ...this.#newest?.secrets, ...added };
+    const secrets = { ...(this.#newest?.secrets ?? this.#firstSecrets), ...added };
     this.#newest = { script, configuration: this.#configuration(), secrets };
     return this.#run(this.#newest);
   }
@@ -103,6 +111,7 @@ export class Account {
     this.#miniflare = null;
     this.#deployed = [];
     this.#newest = null;
+    this.#firstSecrets = {};
     this.#deletions++;
     this.lingering.clear();
   }
@@ -116,8 +125,13 @@ export class Account {
     if (command === 'accounts') return void this.#buckets.add(JSON.parse(input).name);
     if (command === 'rollback') return this.#run(must(this.#deployed.at(-2), 'an earlier version'));
     if (command === 'deploy') {
-      await this.deploy(await bundleWorker(join(this.#project, 'built/index.js')));
+      const main = basename(this.#configuration().main).replace(/\.ts$/, '.js');
+      await this.deploy(await bundleWorker(join(this.#project, 'built', main)));
       if (name === 'immediate') this.lingering.clear();
+      return;
+    }
+    if (this.#newest === null) {
+      this.#firstSecrets = { ...this.#firstSecrets, [name]: input };
       return;
     }
     assert(this.live === this.#newest, 'the latest version is deployed (10215)');
@@ -136,14 +150,15 @@ export class Account {
       buckets.every((each) => this.#buckets.has(each.bucket_name)),
       'the buckets exist',
     );
-    const unsafeUniqueKey = `worker-${this.#deletions}`;
+    // With another name or another first migration, a Worker has other objects.
+    const unsafeUniqueKey = `${own.name}-${own.migrations[0]?.tag}-${this.#deletions}`;
     const options = {
       name: 'my-worker',
       modules: true as const,
       script,
       compatibilityDate: own.compatibility_date,
       compatibilityFlags: own.compatibility_flags,
-      bindings: { ...vars, ...OF_THE_TEST, ...secrets },
+      bindings: { ...FAR_AWAY, ...vars, ...OF_THE_TEST, ...secrets },
       durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true, unsafeUniqueKey } },
       r2Buckets: Object.fromEntries(buckets.map((each) => [each.binding, each.bucket_name])),
       resourcePersistencePath: join(this.#project, '..', `account${this.#environment}`),
@@ -158,13 +173,20 @@ export class Account {
   }
 
   #configuration(): Configuration {
-    const paths = ['wrangler.jsonc', 'wrangler.toml'].map((name) => join(this.#project, name));
+    const names = ['wrangler.jsonc', 'wrangler.toml', 'node_modules/edgetcd/dist/wrangler.toml'];
+    const paths = names.map((name) => join(this.#project, name));
     const path = must(paths.find(existsSync), 'a wrangler file');
     const top = parseConfiguration<Configuration>(path, readFileSync(path, 'utf8'));
     const own = top.env?.[this.#environment];
     return own ? { ...top, vars: own.vars, r2_buckets: own.r2_buckets ?? [] } : top;
   }
 }
+
+/** Two shell functions that run the arguments of `npx`: as a user does, and without npm's start. */
+const OF_THE_PACKAGE = `real() { command npx "$@"; }
+  quick() { "node_modules/.bin/$1" "\${@:2}"; }`;
+const OF_A_CHECKOUT = `real() { [ $1 = edgetcd ] || shift; quick "$@"; }
+  quick() { npm run -s "$1" -- "\${@:2}"; }`;
 
 /**
  * With a backup every five seconds, a deploy sometimes interrupts one. `doctor` then fails until
@@ -173,7 +195,7 @@ export class Account {
 const DOCTOR = `doctor() {
   local report status
   for _ in {1..20}; do
-    report=$(node_modules/.bin/edgetcd doctor 2>&1) && status=0 || status=$?
+    report=$(quick edgetcd doctor 2>&1) && status=0 || status=$?
     [[ $report == *'the member was reset meanwhile'* ]] || break
     sleep 3
   done
@@ -181,9 +203,8 @@ const DOCTOR = `doctor() {
   return $status
 }`;
 
-/** A test cannot wait a day for a backup, or fill 2 GiB. Only conditions emulate a location. */
-const OF_THE_TEST = {
-  EDGETCD_BACKUP_INTERVAL: '5s',
-  ETCD_QUOTA_BACKEND_BYTES: '4000000',
-  ETCD_LOCATION_HINTS: 'm1=oc',
-};
+/** A test cannot wait a day for a backup, or fill 2 GiB. */
+const OF_THE_TEST = { EDGETCD_BACKUP_INTERVAL: '5s', ETCD_QUOTA_BACKEND_BYTES: '4000000' };
+
+/** Only conditions emulate a location. */
+const FAR_AWAY = { ETCD_LOCATION_HINTS: 'm1=oc' };

@@ -11,7 +11,7 @@ import type { Account } from './account.ts';
 
 const BLOCK_MS = 300_000;
 
-/** The user of the quick start, with a shell in the project's folder. */
+/** The owner of a Worker, with a shell in the project's folder. */
 export class Owner {
   readonly account: Account;
   readonly project: string;
@@ -35,7 +35,7 @@ export class Owner {
     if (file !== undefined) writeFileSync(join(this.project, file), code);
     if (language !== 'sh' || reason !== undefined) return '';
     const script = code
-      .replace(/https:\/\/my-worker[\w-]*\.example\.workers\.dev/g, this.account.url)
+      .replace(/https:\/\/[\w-]+\.example\.workers\.dev/g, this.account.url)
       .replaceAll('~/', `${join(this.project, '..')}/`);
     const { output, status } = await this.#shell(script, variables, streams);
     expect(output, code).toContain(prints ?? streams ?? fails ?? '');

@@ -25,6 +25,14 @@ import { checkMoveFromKv, MOVE_TIMEOUT_MS } from './move_from_kv.ts';
 import { Owner } from './owner.ts';
 import { followProduction, withJsonc } from './production.ts';
 import { checkRecordsInWorkers, checkRecordsOnEtcd } from './records.ts';
+import {
+  createProject,
+  goToProduction,
+  ownerOf,
+  recoverLostWorker,
+  tryLocally,
+  upgradeToProject,
+} from './standalone.ts';
 import { SYMPTOMS } from './symptoms.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -51,7 +59,7 @@ function withoutNpm(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 /** Makes a new directory, with the package and nothing else. */
 function install(name: string, spec: string): string {
   const directory = join(workshop, name);
-  mkdirSync(directory);
+  mkdirSync(directory, { recursive: true });
   writeFileSync(join(directory, 'package.json'), '{ "private": true }');
   run(directory, 'npm', 'install', '--no-audit', '--no-fund', spec);
   return directory;
@@ -262,6 +270,43 @@ describe('edgetcd/records', () => {
 it('moves an app from Workers KV under traffic, and back', { timeout: MOVE_TIMEOUT_MS }, () =>
   checkMoveFromKv(install('move', tarball)),
 );
+
+describe('the standalone Worker', { timeout: 900_000 }, () => {
+  const shell = withoutNpm(process.env);
+  /** The last release whose package could give this Worker no wrangler file. */
+  const WITHOUT_INIT = '7df9c5f';
+
+  /** A copy, because a deploy builds in it. @param files prints them as a tar archive */
+  function checkout(name: string, files: string): string {
+    const directory = join(workshop, name);
+    mkdirSync(directory, { recursive: true });
+    run(root, 'sh', '-ec', `${files} | tar -x -C "$0"`, directory);
+    symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));
+    return directory;
+  }
+
+  it('goes from an empty folder to production', async () => {
+    const owner = await ownerOf(install('standalone/my-worker', tarball), shell);
+    await createProject(owner);
+    expect(await owner.run('npx edgetcd init')).toContain('has everything it needs');
+    await tryLocally(owner, join(owner.project, 'node_modules/.bin/edgetcd'), 'dev');
+    await goToProduction(owner);
+  });
+
+  it('goes there from a checkout, and survives its loss', { tags: ['nightly'] }, async () => {
+    const files = 'git ls-files -z | tar -c --null -T -';
+    const owner = await ownerOf(checkout('own/my-worker', files), shell);
+    await tryLocally(owner, process.execPath, 'src/node/bootstrap.mjs', 'dev');
+    await goToProduction(owner);
+    await recoverLostWorker(owner);
+  });
+
+  it('keeps the data and the logins of 0.9.0', { tags: ['nightly'] }, async () => {
+    const release = checkout('release', `git archive ${WITHOUT_INIT}`);
+    const packed = join(release, run(release, 'npm', 'pack', '--silent').trim());
+    await upgradeToProject(await ownerOf(install('upgrade/my-worker', packed), shell), tarball);
+  });
+});
 
 const COMMIT = 'git add -A; git -c user.name=owner -c user.email=owner@example.com commit -qm next';
 const GIT_URL = 'https://git.example/edgetcd.git';

@@ -1,0 +1,103 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import { must } from '../../src/shared/lib/assert.ts';
+import { freeFirstPort, StartedProgram } from '../e2e/cluster.ts';
+import { type Block, blocksOf, read, sectionOf } from '../manual/markdown.ts';
+import { Account } from './account.ts';
+import { Owner } from './owner.ts';
+
+/** The owner of a standalone Worker follows the manual. */
+
+const PASSWORD = 'the-password-of-root';
+const PRODUCTION = read('docs/operation/production.md');
+const [INIT, DEPLOY] = blocksOf(sectionOf(read('docs/operation/cloudflare.md'), 'Deploy')) as [
+  Block,
+  Block,
+];
+
+export async function ownerOf(project: string, shell: NodeJS.ProcessEnv): Promise<Owner> {
+  const account = new Account(project, await freeFirstPort());
+  onTestFinished(() => account.close());
+  return new Owner(project, account, shell);
+}
+
+export const createProject = (owner: Owner): Promise<string> => owner.follow(INIT);
+
+/** Puts three members into three locations, and calls them on this machine with a password. */
+export async function tryLocally(owner: Owner, program: string, ...args: string[]): Promise<void> {
+  const path = join(owner.project, 'wrangler.toml');
+  writeFileSync(path, readFileSync(path, 'utf8').replace(/^# (?=ETCD_LOCATION_HINTS)/m, ''));
+  writeFileSync(join(owner.project, '.dev.vars'), `ETCD_ROOT_PASSWORD=${PASSWORD}\n`);
+  const port = await freeFirstPort();
+  const flags = ['--port', `${port}`, '--inspector-port', '0'];
+  const server = new StartedProgram(program, [...args, ...flags], {}, owner.project);
+  try {
+    await server.waitFor(/Ready on/, 120_000);
+    await callOverHttp(owner, `http://127.0.0.1:${port}`);
+    const members = await owner.run(
+      `npx edgetcd member list --endpoints 127.0.0.1:${port} --user root:${PASSWORD}`,
+    );
+    expect(members.match(/do:\/\/m\d/g)).toHaveLength(3);
+    expect(server.output).toContain('ETCD_LOCATION_HINTS ("m1=weur,m2=enam,m3=wnam")');
+  } finally {
+    await server.stop('SIGINT');
+  }
+}
+
+async function callOverHttp(owner: Owner, url: string): Promise<void> {
+  await owner.run(`npx edgetcd put visits 1 --endpoints ${url} --user root:${PASSWORD}`);
+}
+
+/** Sets the password and deploys. The minute of `--thorough` comes later, with the login. */
+async function deploy(owner: Owner): Promise<void> {
+  const code = `{\n${DEPLOY.code.replace(' --thorough', '')}} <<< ${PASSWORD}`;
+  await owner.follow({ ...DEPLOY, code }, { ETCDCTL_PASSWORD: PASSWORD });
+}
+
+async function followPage(owner: Owner, page: string): Promise<void> {
+  for (const block of blocksOf(page)) await owner.follow(block);
+}
+
+/** Deploys, and follows Going to production through the backup, the rehearsal and the checks. */
+export async function goToProduction(owner: Owner): Promise<void> {
+  await deploy(owner);
+  await callOverHttp(owner, owner.account.url);
+  await followPage(owner, PRODUCTION);
+  const thorough = /`(npx edgetcd doctor --thorough.*?)`/.exec(PRODUCTION)?.[1];
+  await owner.run(must(thorough, 'the page has the command'));
+  const headers = { authorization: `Basic ${btoa(`root:${PASSWORD}`)}` };
+  const statusAt = async (path: string) =>
+    (await fetch(`${owner.account.url}${path}/v3/keys/visits`, { headers })).status;
+  expect([await statusAt(''), await statusAt('/edgetcd')]).toEqual([200, 401]);
+}
+
+/** After the loss of the Worker, the users come back from the backup with their passwords. */
+export async function recoverLostWorker(owner: Owner): Promise<void> {
+  await owner.backupOf(await owner.put('orders/1', 'paid'));
+  await owner.account.delete();
+  await followPage(owner, sectionOf(read('docs/operation/recovery.md'), 'The Worker is lost'));
+  const asRoot = `--endpoints ${owner.account.url} --user root:${PASSWORD}`;
+  expect(await owner.run(`npx edgetcd get orders/1 ${asRoot}`)).toContain('paid');
+}
+
+/** The folder has an earlier release and no wrangler file. It gets the tarball, and the file. */
+export async function upgradeToProject(owner: Owner, tarball: string): Promise<void> {
+  await deploy(owner);
+  const login = `npx edgetcd login ${owner.account.url} --user root:${PASSWORD}`;
+  await owner.run(`${login} --as lent; ${login} --as root --here`);
+  await owner.put('visits', '7');
+  const profiles = await owner.run('npx edgetcd profiles');
+  await owner.run(`npm install --no-audit --no-fund ${tarball}`);
+  await createProject(owner);
+  await owner.run('npx edgetcd deploy && npx edgetcd doctor');
+  const visits = async (...flags: string[]) => {
+    const outputs = flags.map((flag) => owner.get('visits', flag));
+    expect(await Promise.all(outputs)).toEqual(flags.map(() => '7'));
+  };
+  expect(await owner.run('npx edgetcd profiles')).toBe(profiles);
+  await visits('', '--profile lent');
+  await followPage(owner, PRODUCTION);
+  await visits('', '--profile lent', '--profile root');
+  expect(await owner.run('npx edgetcd profiles')).toContain(`root  ${owner.account.url}  user`);
+}
