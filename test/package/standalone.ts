@@ -1,15 +1,18 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { transformSync } from 'esbuild';
 import { expect, onTestFinished } from 'vitest';
 import { must } from '../../src/shared/lib/assert.ts';
 import { freeFirstPort, StartedProgram } from '../e2e/cluster.ts';
 import { type Block, blocksOf, read, sectionOf } from '../manual/markdown.ts';
+import { isWorker } from '../manual/reader.ts';
 import { Account } from './account.ts';
 import { Owner } from './owner.ts';
 
 /** The owner of a standalone Worker follows the manual. */
 
 const PASSWORD = 'the-password-of-root';
+const HTTP = read('docs/guide/http.md');
 const PRODUCTION = read('docs/operation/production.md');
 const [INIT, DEPLOY] = blocksOf(sectionOf(read('docs/operation/cloudflare.md'), 'Deploy')) as [
   Block,
@@ -45,8 +48,30 @@ export async function tryLocally(owner: Owner, program: string, ...args: string[
   }
 }
 
-async function callOverHttp(owner: Owner, url: string): Promise<void> {
-  await owner.run(`npx edgetcd put visits 1 --endpoints ${url} --user root:${PASSWORD}`);
+/** Creates the user of Call it over HTTP, and runs the page's calls in this process. */
+async function callOverHttp(owner: Owner, ETCD_URL: string): Promise<void> {
+  const [user, , client, ...examples] = blocksOf(HTTP.slice(0, HTTP.indexOf('## Test your app')));
+  const created = await owner.follow(must(user, 'a block creates the user'), {
+    ETCD_URL,
+    ETCD_ROOT_PASSWORD: PASSWORD,
+  });
+  const env = { ETCD_URL, ETCD_PASSWORD: /ETCD_PASSWORD=(\w+)/.exec(created)?.[1] };
+  expect(examples).not.toEqual([]);
+  for (const { code, directives } of examples) {
+    const worker = isWorker(code)
+      ? code.replace(/^import .*/, '')
+      : `export default { async fetch(request, env) {
+          const [{ call, send }, lines] = [connect(env), []];
+          const console = { log: (...values) => lines.push(values.join(' ')) };
+          ${code}
+          return new Response(lines.join());
+        } };`;
+    const script = transformSync(`${client?.code}${worker}`, { loader: 'ts' }).code;
+    const app = await import(
+      /* @vite-ignore */ `data:text/javascript,${encodeURIComponent(script)}`
+    );
+    expect(await (await app.default.fetch(null, env)).text(), code).toContain(directives.prints);
+  }
 }
 
 /** Sets the password and deploys. The minute of `--thorough` comes later, with the login. */
@@ -63,6 +88,7 @@ async function followPage(owner: Owner, page: string): Promise<void> {
 export async function goToProduction(owner: Owner): Promise<void> {
   await deploy(owner);
   await callOverHttp(owner, owner.account.url);
+  await owner.run(`curl -f -u root:${PASSWORD} -X PUT -d 1 ${owner.account.url}/v3/keys/visits`);
   await followPage(owner, PRODUCTION);
   const thorough = /`(npx edgetcd doctor --thorough.*?)`/.exec(PRODUCTION)?.[1];
   await owner.run(must(thorough, 'the page has the command'));
