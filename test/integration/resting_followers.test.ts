@@ -87,7 +87,7 @@ it('the metrics say why a follower does not rest', () =>
     const awake = await awakeUnderLoad(slow, etcd);
     expect([awake[follower], awake[other]]).toEqual([expect.stringMatching(/watcher/), undefined]);
     await watcher.cancel();
-    await clientAt(slow, leader).call('/v3/lease/grant', { TTL: 60n });
+    await clientAt(slow, leader).call('/v3/lease/grant', { TTL: 60 });
     expect(await awakeUnderLoad(slow, etcd)).toMatchObject({ [other]: 'lease' });
   }));
 
@@ -95,7 +95,7 @@ describe.each(Object.entries(FAULTS))('while both followers rest, the leader is 
   it.each([
     ['a put', (etcd: Etcd) => etcd.put('key', 'later')],
     ['a get', (etcd: Etcd) => etcd.get('key').string()],
-    ['a lease', (etcd: Etcd) => etcd.call('/v3/lease/grant', { TTL: 5n })],
+    ['a lease', (etcd: Etcd) => etcd.call('/v3/lease/grant', { TTL: 5 })],
     ['a lock', (etcd: Etcd) => etcd.lock('lock').acquire()],
   ])('and %s needs one election', (_, call) =>
     run({}, async (slow) => {
@@ -141,7 +141,7 @@ describe.each(Object.entries(FAULTS))('while both followers rest, the leader is 
   it('right after a grant, and the lease ends without a request', () =>
     run({}, async (slow) => {
       const { etcd, leader, follower } = await resting(slow);
-      const { ID } = await etcd.call('/v3/lease/grant', { TTL: 5n });
+      const { ID } = await etcd.call('/v3/lease/grant', { TTL: 5 });
       await etcd.call('/v3/kv/put', { key: new TextEncoder().encode('leased'), lease: ID });
       fault(slow, leader);
       await slow.sleep(ELECTED_MS + 6_000);

@@ -2,7 +2,7 @@ import type { Cluster } from './cluster.ts';
 import { chance } from './random.ts';
 import type { World } from './world.ts';
 
-/** The platform evicts members that sleep or rest, or replaces them while the old instance still runs. */
+/** The platform evicts members that sleep or rest, or replaces them while the old instance runs. */
 export function evictSleepers(world: World, cluster: Cluster): void {
   world.afterAbout(world.plan.electionTimeoutMs, () => {
     if (!world.faulty) return;

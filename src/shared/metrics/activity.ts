@@ -5,7 +5,7 @@
  * - stream: open streams over HTTP, and calls that wait
  * - member_behind: the leader must bring other members up to date
  * - never_sleeps: EDGETCD_QUIESCE_AFTER is 0
- * - watcher, replica, lease, task, federation: why a follower does not rest (member/follower_duty.ts)
+ * - watcher, replica, lease, task, federation: why a follower does not rest
  */
 export type AwakeReason =
   | 'write'

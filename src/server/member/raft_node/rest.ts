@@ -2,7 +2,7 @@ import type { NodeOptions } from './node_options.ts';
 
 /**
  * Decides whether a follower rests: it then has no timer, so the platform bills only the messages
- * of its leader. docs/internals/sleep.md describes the rest. A follower rests while all of this holds:
+ * of its leader. See docs/internals/sleep.md. A follower rests while all of this holds:
  *
  *  - it has just heard its leader, and has applied its whole log (`idleUntilMs` in raft/tick.ts);
  *  - no request of a client is pending, or has arrived lately;
