@@ -91,6 +91,22 @@ it('the metrics say why a follower does not rest', () =>
     expect(await awakeUnderLoad(slow, etcd)).toMatchObject({ [other]: 'lease' });
   }));
 
+it('a follower that serves steady reads is awake, for its own socket to the leader', () =>
+  run({}, async (slow) => {
+    const { etcd, follower, other } = await resting(slow);
+    const reader = clientAt(slow, follower);
+    await slow.gapMs(9_000, (i) =>
+      i % 4 === 0 ? etcd.put('key', '') : reader.get('key').string(),
+    );
+    const { members } = await costOf(etcd);
+    expect(members.filter(({ name }) => name === follower || name === other)).toEqual(
+      expect.arrayContaining([
+        expect.objectContaining({ isAwake: true, reasons: [{ reason: 'read', count: 1 }] }),
+        expect.objectContaining({ name: other, isAwake: false }),
+      ]),
+    );
+  }));
+
 describe.each(Object.entries(FAULTS))('while both followers rest, the leader is %s', (_, fault) => {
   it.each([
     ['a put', (etcd: Etcd) => etcd.put('key', 'later')],

@@ -25,6 +25,10 @@ export class ActiveTime {
     return this.#endedMs + (this.#reasons > 0 ? this.#nowMs() - this.#sinceMs : 0);
   }
 
+  get isActive(): boolean {
+    return this.#reasons > 0;
+  }
+
   /** An event has arrived that may need no timer. */
   touch(): void {
     if (this.#reasons === 0) this.#onIdle();

@@ -9,13 +9,15 @@ const RECENT_MS_MIN = 5_000;
 /**
  * What keeps the member awake now: see docs/operation/metrics.md. A member knows the requests that
  * it served itself; those of others arrive as messages of the leader.
+ * @param isActive the object is billed even if it rests, as for its own socket to the leader
  */
 export function activityOf(
   server: EtcdServer,
   { lastingCount }: Pick<StreamEndpoint, 'lastingCount'>,
+  isActive = false,
 ): Activity {
   const { node, requests, environment } = server;
-  const hasTimers = !node.isQuiescent && !node.isResting;
+  const hasTimers = !node.isQuiescent && (!node.isResting || isActive);
   const reasons: Partial<Record<AwakeReason, number>> = {};
   if (lastingCount > 0) reasons.stream = lastingCount;
   if (hasTimers) {

@@ -99,7 +99,8 @@ export class InspectionEndpoint {
     const { platform, meter, status, streams } = this.#lifecycle;
     if (!this.#object.isOpen) meter.usage.load();
     const isRunning = this.#object.isOpen && 'server' in status;
-    const activity = isRunning ? activityOf(status.server, streams) : ASLEEP;
+    const { isActive } = meter.usage.active;
+    const activity = isRunning ? activityOf(status.server, streams, isActive) : ASLEEP;
     // The alarm of a resting follower is only its watchdog.
     return activity.isAwake || (isRunning && status.server.node.isResting)
       ? activity
