@@ -6,13 +6,7 @@ import { sendSignal } from '../../src/node/supervisor/process.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { program } from '../support/node/program.ts';
 import { encode } from './client.ts';
-import {
-  eventually,
-  freeFirstPort,
-  type RunningCluster,
-  StartedProgram,
-  Workshop,
-} from './cluster.ts';
+import { freeFirstPort, type RunningCluster, StartedProgram, Workshop } from './cluster.ts';
 import { hasEtcdctl } from './etcdctl.ts';
 
 /** A process whose disk stalls is as silent as one that is suspended. */
@@ -53,31 +47,43 @@ function connect(endpoints: EtcdOptions['endpoints'] & {}, options: EtcdOptions 
   return client;
 }
 
-/** Holds a lock by etcd's own client, over gRPC. */
-function holdByGrpc(name: string, endpoint: string): void {
+/**
+ * Takes a lock by etcd's own client, over gRPC. On a busy machine a call may time out before any
+ * stall. etcdctl then exits, because it repeats no write, so it is started again.
+ */
+async function holdByGrpc(name: string, endpoint: string): Promise<void> {
   const flags = ['--endpoints', endpoint, '--user', `root:${PASSWORD}`, '--dial-timeout', '20s'];
-  if (hasEtcdctl)
-    etcdctls.push(
-      new StartedProgram('etcdctl', [...flags, 'lock', `--ttl=${TTL}`, `held/${name}`]),
-    );
+  for (;;) {
+    const etcdctl = new StartedProgram('etcdctl', [...flags, 'lock', `--ttl=${TTL}`, name]);
+    etcdctls.push(etcdctl);
+    try {
+      return await etcdctl.waitFor(new RegExp(`^${name}/`, 'm'), 30_000);
+    } catch (error) {
+      if (etcdctl.running || !etcdctl.output.includes('code = Unavailable')) throw error;
+    }
+  }
 }
 
 /**
  * Suspends each member in turn. The locks stay, and the work ends before the stall does.
  * @param holders each of them takes a lock
+ * @param grpcEndpoints etcdctl takes a lock at each of them
  */
 async function stallEach(
   cluster: RunningCluster,
   holders: readonly Etcd[],
-  grpcHolders: number,
+  grpcEndpoints: readonly string[],
   work: (member: number) => Promise<() => Promise<unknown>>,
 ): Promise<void> {
   const etcd = connect(cluster.endpoints);
-  const locks = await Promise.all(holders.map((it, i) => it.lock(`held/${i}`).ttl(TTL).acquire()));
+  const byGrpc = hasEtcdctl ? grpcEndpoints : [];
+  const [locks] = await Promise.all([
+    Promise.all(holders.map((it, i) => it.lock(`held/${i}`).ttl(TTL).acquire())),
+    ...byGrpc.map((endpoint, i) => holdByGrpc(`held/grpc ${i}`, endpoint)),
+  ]);
   const keys = () => etcd.getAll().prefix('held/').keys();
-  const count = holders.length + (hasEtcdctl ? grpcHolders : 0);
-  await eventually('all locks are held', 30_000, async () => (await keys()).length === count);
   const before = await keys();
+  expect(before).toHaveLength(holders.length + byGrpc.length);
   const { members } = await etcd.call('/v3/cluster/member/list', {});
   const { leader } = await etcd.call('/v3/maintenance/status', {});
   const first = cluster.names.indexOf(members.find(({ ID }) => ID === leader)?.name ?? '');
@@ -155,9 +161,8 @@ test.concurrent('the port of a stalled member keeps locks, and serves', async ()
   const holders = endpoints.flatMap((url) =>
     transports.map((it) => connect(url, { transport: it })),
   );
-  for (const [i, url] of endpoints.entries()) holdByGrpc(`grpc ${i}`, url);
   let round = 0;
-  await stallEach(fronted, holders, endpoints.length, (member) =>
+  await stallEach(fronted, holders, endpoints, (member) =>
     plainCalls(must(endpoints[member], 'a port'), connect(endpoints), round++),
   );
   expect(await connect(endpoints).getAll().prefix('queue/').keys()).toEqual([]);
@@ -173,12 +178,11 @@ test.concurrent('so do the proxy, the bridge and a client with several endpoints
   await workshop
     .program(process.execPath, [program, 'grpc-proxy', ...flags])
     .waitFor(/127/, 20_000);
-  holdByGrpc('grpc', bridge);
   const holders = [proxy, endpoints].flatMap((to) =>
     (['fetch', 'session'] as const).map((transport) => connect(to, { transport })),
   );
   holders.push(connect(`http://${bridge}`, { transport: 'fetch' }));
   let round = 0;
-  await stallEach(bare, holders, 1, () => plainCalls(proxy, connect(endpoints), round++));
+  await stallEach(bare, holders, [bridge], () => plainCalls(proxy, connect(endpoints), round++));
   expect(await connect(endpoints).getAll().prefix('queue/').keys()).toEqual([]);
 });
