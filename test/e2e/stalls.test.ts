@@ -53,13 +53,15 @@ function connect(endpoints: EtcdOptions['endpoints'] & {}, options: EtcdOptions 
  */
 async function holdByGrpc(name: string, endpoint: string): Promise<void> {
   const flags = ['--endpoints', endpoint, '--user', `root:${PASSWORD}`, '--dial-timeout', '20s'];
+  const endMs = Date.now() + 30_000;
   for (;;) {
     const etcdctl = new StartedProgram('etcdctl', [...flags, 'lock', `--ttl=${TTL}`, name]);
     etcdctls.push(etcdctl);
     try {
-      return await etcdctl.waitFor(new RegExp(`^${name}/`, 'm'), 30_000);
+      return await etcdctl.waitFor(new RegExp(`^${name}/`, 'm'), endMs - Date.now());
     } catch (error) {
-      if (etcdctl.running || !etcdctl.output.includes('code = Unavailable')) throw error;
+      const wasUnavailable = !etcdctl.running && etcdctl.output.includes('code = Unavailable');
+      if (!wasUnavailable || Date.now() >= endMs) throw error;
     }
   }
 }
