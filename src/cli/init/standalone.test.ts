@@ -6,6 +6,7 @@ import { scratchDirectory } from '../../../test/support/cli/run.ts';
 import { builtConfiguration } from '../../node/built_configuration.mjs';
 import { rootDirectory, templateDirectory } from '../../node/tools.ts';
 import { writeChange } from './change.ts';
+import { variablesFor } from './members.ts';
 import { isStandalone, planStandalone } from './standalone.ts';
 
 const CHECKOUT = readFileSync(join(rootDirectory, 'wrangler.toml'), 'utf8');
@@ -58,6 +59,17 @@ it('takes --members once, and then leaves the project as it is', () => {
   });
   write('node_modules/edgetcd/dist/worker.js');
   expect([isStandalone(directory), init(5)]).toEqual([true, []]);
+});
+
+it.each([
+  [1, variablesFor(1)['ETCD_QUOTA_BACKEND_BYTES'], [expect.stringContaining('quota is 350 MB')]],
+  [3, undefined, []],
+  [5, undefined, []],
+])('with %i members, sets and prints the quota %s', (members, quota, said) => {
+  const { notes } = planStandalone(directory, templateDirectory, '^1', members, PACKAGED);
+  expect(notes.filter((note) => note.includes('quota'))).toEqual(said);
+  init(members);
+  expect(Object(parse(read('wrangler.toml'))['vars']).ETCD_QUOTA_BACKEND_BYTES).toBe(quota);
 });
 
 it.each([

@@ -3,8 +3,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { builtConfiguration } from '../../node/built_configuration.mjs';
 import { StartError } from '../../node/common/start_error.ts';
+import { limits } from '../../shared/config.ts';
 import { ManualEdit } from './change.ts';
-import { withMembers } from './members.ts';
+import { withMembers, withQuota } from './members.ts';
 import { manifestOf } from './next_steps.ts';
 import { beginPlan, configurationIn, type Plan } from './plan.ts';
 import { fitTemplate, installedDist, isInPackage, withStartSettings } from './start_settings.ts';
@@ -16,6 +17,10 @@ const OWN_DIST = 'node_modules/edgetcd/dist';
 const NAME =
   'the Worker is named edgetcd, as without a wrangler file, so a deploy updates the Worker of that ' +
   'name in your account. For a second store, or if you have deployed with --name, edit `name` in wrangler.toml first';
+
+const QUOTA =
+  `the quota is ${limits.freePlanPeersQuotaBytes / 1e6} MB, which fits the Free plan. For more data ` +
+  'on the paid plan, raise ETCD_QUOTA_BACKEND_BYTES in wrangler.toml';
 
 /** Whether the directory's wrangler file is that of the standalone Worker. */
 export function isStandalone(directory: string): boolean {
@@ -58,10 +63,13 @@ export function planStandalone(
     attempt(() => [change]);
     return { changes, manual, notes, setsMembers: false };
   }
-  const fitted = fitTemplate(directory, withMembers(source, members));
+  // Otherwise the quota stays unset, as it is for a Worker that was deployed without a file.
+  const isForFreePlan = members === 1;
+  const text = withMembers(isForFreePlan ? withQuota(source) : source, members);
+  const fitted = fitTemplate(directory, text);
   const content = builtConfiguration(fitted, distFor(directory));
   changes.push({ path: 'wrangler.toml', content, adds: null });
-  return { changes, manual, notes: [NAME], setsMembers: true };
+  return { changes, manual, notes: isForFreePlan ? [NAME, QUOTA] : [NAME], setsMembers: true };
 }
 
 /** A package in a folder above may be another project's, and would miss this one's upgrades. */
