@@ -77,6 +77,7 @@ export class Account {
     const isCheckout = existsSync(join(this.#project, 'src/worker.ts'));
     return `${DOCTOR}
     ${isCheckout ? OF_A_CHECKOUT : OF_THE_PACKAGE}
+    real() { command npx "$@"; }
     npx() {
       case "$*" in
         'edgetcd deploy${env}') ${build} && ${send}/deploy ;;
@@ -182,11 +183,9 @@ export class Account {
   }
 }
 
-/** Two shell functions that run the arguments of `npx`: as a user does, and without npm's start. */
-const OF_THE_PACKAGE = `real() { command npx "$@"; }
-  quick() { "node_modules/.bin/$1" "\${@:2}"; }`;
-const OF_A_CHECKOUT = `real() { [ $1 = edgetcd ] || shift; quick "$@"; }
-  quick() { npm run -s "$1" -- "\${@:2}"; }`;
+/** A shell function that runs the arguments of `npx` without npm's start. */
+const OF_THE_PACKAGE = `quick() { "node_modules/.bin/$1" "\${@:2}"; }`;
+const OF_A_CHECKOUT = `quick() { node src/node/bootstrap.mjs "$@"; }`;
 
 /**
  * With a backup every five seconds, a deploy sometimes interrupts one. `doctor` then fails until

@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import {
   cpSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -27,6 +28,8 @@ import { followProduction, withJsonc } from './production.ts';
 import { checkRecordsInWorkers, checkRecordsOnEtcd } from './records.ts';
 import {
   createProject,
+  followQuickStart,
+  GIT_URL,
   goToProduction,
   ownerOf,
   recoverLostWorker,
@@ -285,6 +288,17 @@ describe('the standalone Worker', { timeout: 900_000 }, () => {
     return directory;
   }
 
+  async function fromEmptyFolder(name: string, spec: string): Promise<void> {
+    const project = join(workshop, name, 'my-store');
+    mkdirSync(project, { recursive: true });
+    await followQuickStart(await ownerOf(project, shell), spec);
+  }
+
+  it('follows its quick start from a tarball', () => fromEmptyFolder('packed', tarball));
+  it('follows its quick start from a git URL', { tags: ['nightly'] }, () =>
+    fromEmptyFolder('cloned', published()),
+  );
+
   it('goes from an empty folder to production', async () => {
     const owner = await ownerOf(install('standalone/my-worker', tarball), shell);
     await createProject(owner);
@@ -309,13 +323,17 @@ describe('the standalone Worker', { timeout: 900_000 }, () => {
 });
 
 const COMMIT = 'git add -A; git -c user.name=owner -c user.email=owner@example.com commit -qm next';
-const GIT_URL = 'https://git.example/edgetcd.git';
 const repository = join(workshop, 'package');
 
-/** Stands in for that URL. It has the built package, because the tests above cover the build. */
-function publish(): void {
+/**
+ * Stands in for the manual's git URL. It has the built package: other tests cover the build.
+ * @returns its URL
+ */
+function published(): string {
   const unpack = 'tar xzf "$0"; cd package; npm pkg delete scripts devDependencies';
-  run(workshop, 'sh', '-ec', `${unpack}; git init -q; ${COMMIT}`, tarball);
+  const script = `${unpack}; git init -q; ${COMMIT}`;
+  if (!existsSync(repository)) run(workshop, 'sh', '-ec', script, tarball);
+  return `git+file://${repository}`;
 }
 
 /** Commits another build to the repository. @returns the id of that build */
@@ -331,23 +349,25 @@ describe("the quick start's user", () => {
   let source = '';
   beforeAll(async () => {
     mkdirSync(project);
-    publish();
     const account = new Account(project, await freeFirstPort());
     owner = new Owner(project, account, withoutNpm(process.env));
   });
   afterAll(() => owner.account.close());
 
-  it('runs no npx after a failed install', () => {
-    const [first] = blocksOf(read('docs/quick-start.md'));
-    const script = `npm() { echo failed; false; }; npx() { echo npx; }\n${first?.code}true`;
-    expect(run(project, 'bash', '-c', script)).toBe('failed\n');
-  });
+  it.each(['quick-start', 'quick-start-standalone'])(
+    'runs no npx after a failed install: %s',
+    (page) => {
+      const [first] = blocksOf(read(`docs/${page}.md`));
+      const script = `npm() { echo failed; false; }; npx() { echo npx; }\n${first?.code}true`;
+      expect(run(project, 'bash', '-c', script)).toBe('failed\n');
+    },
+  );
 
   it('follows it as written, and its Worker serves another one in production', async () => {
     const page = 'docs/quick-start.md';
     let server: StartedProgram | undefined;
     try {
-      for (const block of blocksOf(read(page).replace(GIT_URL, `file://${repository}`))) {
+      for (const block of blocksOf(read(page).replace(GIT_URL, published()))) {
         const { streams } = block.directives;
         if (block.code.includes('edgetcd deploy')) await server?.stop('SIGINT');
         if (streams === undefined) {

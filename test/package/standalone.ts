@@ -12,12 +12,13 @@ import { Owner } from './owner.ts';
 /** The owner of a standalone Worker follows the manual. */
 
 const PASSWORD = 'the-password-of-root';
+const AS_ROOT = { authorization: `Basic ${btoa(`root:${PASSWORD}`)}` };
 const HTTP = read('docs/guide/http.md');
 const PRODUCTION = read('docs/operation/production.md');
-const [INIT, DEPLOY] = blocksOf(sectionOf(read('docs/operation/cloudflare.md'), 'Deploy')) as [
-  Block,
-  Block,
-];
+const QUICK_START = read('docs/quick-start-standalone.md');
+
+/** Where the quick starts install the package from. */
+export const GIT_URL = 'git+https://git.example/edgetcd.git';
 
 export async function ownerOf(project: string, shell: NodeJS.ProcessEnv): Promise<Owner> {
   const account = new Account(project, await freeFirstPort());
@@ -25,7 +26,39 @@ export async function ownerOf(project: string, shell: NodeJS.ProcessEnv): Promis
   return new Owner(project, account, shell);
 }
 
-export const createProject = (owner: Owner): Promise<string> => owner.follow(INIT);
+/** With the default of three members, which the quick start does not take. */
+export async function createProject(owner: Owner): Promise<void> {
+  expect(await owner.run('npx edgetcd init --standalone')).toContain('create  wrangler.toml');
+}
+
+/** Follows the quick start in an empty folder. @param spec takes the place of its git URL */
+export async function followQuickStart(owner: Owner, spec: string): Promise<void> {
+  const port = await freeFirstPort();
+  const local = `http://127.0.0.1:${port}`;
+  const page = QUICK_START.replace(GIT_URL, spec).replaceAll('http://localhost:8787', local);
+  const colorAt = async (url: string, headers = {}) =>
+    (await fetch(`${url}/v3/keys/color`, { headers })).text();
+  await followPage(owner, sectionOf(page, 'Install'));
+  const running = sectionOf(page, 'Run it with a password');
+  const [password, dev] = blocksOf(running) as [Block, Block];
+  await owner.follow(password);
+  const [, program = '', ...args] = `${dev.code} --port ${port} --inspector-port 0`.split(/\s+/);
+  const bin = join(owner.project, 'node_modules/.bin', program);
+  const server = new StartedProgram(bin, args, {}, owner.project);
+  try {
+    await server.waitFor(new RegExp(must(dev.directives.streams, 'it keeps running')), 120_000);
+    await followPage(owner, sectionOf(page, 'Call it'));
+    expect(await colorAt(local)).toContain('user name is empty');
+    expect(await (await fetch(`${local}/console/`)).text()).toContain('<title>edgetcd</title>');
+  } finally {
+    await server.stop('SIGINT');
+  }
+  await deploy(owner);
+  // The deployed store has a password and data of its own.
+  expect(await colorAt(owner.account.url)).toContain('user name is empty');
+  expect(await colorAt(owner.account.url, AS_ROOT)).toContain('the key does not exist');
+  await callOverHttp(owner, owner.account.url);
+}
 
 /** Puts three members into three locations, and calls them on this machine with a password. */
 export async function tryLocally(owner: Owner, program: string, ...args: string[]): Promise<void> {
@@ -74,10 +107,12 @@ async function callOverHttp(owner: Owner, ETCD_URL: string): Promise<void> {
   }
 }
 
-/** Sets the password and deploys. The minute of `--thorough` comes later, with the login. */
+/** Deploys as the quick start says, and gives the password to each command that asks for it. */
 async function deploy(owner: Owner): Promise<void> {
-  const code = `{\n${DEPLOY.code.replace(' --thorough', '')}} <<< ${PASSWORD}`;
-  await owner.follow({ ...DEPLOY, code }, { ETCDCTL_PASSWORD: PASSWORD });
+  for (const block of blocksOf(sectionOf(QUICK_START, 'Deploy it'))) {
+    const code = `{\n${block.code}} <<< ${PASSWORD}`;
+    await owner.follow({ ...block, code }, { ETCDCTL_PASSWORD: PASSWORD });
+  }
 }
 
 async function followPage(owner: Owner, page: string): Promise<void> {
@@ -92,9 +127,8 @@ export async function goToProduction(owner: Owner): Promise<void> {
   await followPage(owner, PRODUCTION);
   const thorough = /`(npx edgetcd doctor --thorough.*?)`/.exec(PRODUCTION)?.[1];
   await owner.run(must(thorough, 'the page has the command'));
-  const headers = { authorization: `Basic ${btoa(`root:${PASSWORD}`)}` };
   const statusAt = async (path: string) =>
-    (await fetch(`${owner.account.url}${path}/v3/keys/visits`, { headers })).status;
+    (await fetch(`${owner.account.url}${path}/v3/keys/visits`, { headers: AS_ROOT })).status;
   expect([await statusAt(''), await statusAt('/edgetcd')]).toEqual([200, 401]);
 }
 
