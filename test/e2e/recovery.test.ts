@@ -120,6 +120,9 @@ async function keysAt({ client }: Machine) {
   return kvs.map(({ key, value, modRevision }) => `${textOf(key)} ${value.length} ${modRevision}`);
 }
 
+const PLACE = 'job/7';
+const ENDED = 'the restore has ended 1 lease that held a place';
+
 beforeAll(async () => {
   ports = await freePorts(8, 27_460);
   backups = workshop.dataDir();
@@ -142,6 +145,8 @@ test('the manual brings a cluster with authentication back from one of three mac
   await Promise.all(machines.map((machine) => ready(machine.start())));
   const writer = m2.client;
   await writer.put('k/large').value('x'.repeat(1_000_000));
+  await writer.call('/v3/lease/grant', { ID: 7n, TTL: 3_600 });
+  await writer.call('/v3/lock/lock', { name: utf8('job'), lease: 7n });
   // From here on each acknowledged write is stored at m1.
   await m3.host.kill();
   await Promise.all(Array.from({ length: 50 }, (_, i) => writer.put(`k/${i}`).value(`${i}`)));
@@ -156,6 +161,7 @@ test('the manual brings a cluster with authentication back from one of three mac
   const lost = new RegExp(`all that m1 had stored, up to revision ${revision}\\b`);
   expect(await must(force, 'a first step')()).toMatch(lost);
   expect(m1.host.output).toMatch(lost);
+  expect(m1.host.output).toContain(ENDED);
   // A client has seen a revision that only the lost members had.
   const flags = ['k/0', `--rev=${revision + 100}`, `--user=root:${PASSWORD}`];
   for (const command of ['get', 'watch']) {
@@ -196,6 +202,7 @@ test("etcd's runbook restores that snapshot on three machines", {
     const command =
       `snapshot restore /var/backups/survivor.db --name ${machine.name} --data-dir /var/lib/edgetcd ` +
       `--initial-cluster ${founders} --initial-cluster-token second ` +
+      '--bump-revision 1000000000 --mark-compacted ' +
       `--initial-advertise-peer-urls http://${machine.address}:2380`;
     const restored = await runEdgetcd(null, machine.placed(command).split(' '));
     expect(restored).toMatchObject({ code: 0, output: expect.stringContaining('are lost') });
@@ -206,6 +213,13 @@ test("etcd's runbook restores that snapshot on three machines", {
   const [m1, , m3] = machines;
   expect(await m1.client.cluster.memberList()).toHaveLength(3);
   expect([await keysAt(m3), await m3.client.get('new').string()]).toEqual([written, null]);
+  const hashes = new Set<number>();
+  for (const { host, client } of machines) {
+    expect(host.output).toContain(ENDED);
+    expect(await client.get(PLACE).string()).toBeNull();
+    hashes.add((await client.call('/v3/maintenance/hashkv', {})).hash);
+  }
+  expect(hashes.size).toBe(1);
 });
 
 test('--force-new-cluster makes a restored founder serve without the others', {
@@ -222,4 +236,6 @@ test('--force-new-cluster makes a restored founder serve without the others', {
   await ready(m1.start({ ETCD_FORCE_NEW_CLUSTER: 'true' }));
   expect(await m1.client.cluster.memberList()).toMatchObject([{ name: 'm1' }]);
   expect(await keysAt(m1)).toEqual(written);
+  // This restore has kept the revision.
+  expect(await m1.client.get(PLACE).string()).toBe('');
 });

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';
 import type { Console } from '../../node/common/console.ts';
 import { messageOf, StartError } from '../../node/common/start_error.ts';
@@ -49,14 +50,25 @@ export async function recoverMember(member: StartingMember): Promise<void> {
 
 async function finishRestore(member: StartingMember, record: RestoreRecord): Promise<void> {
   const { directory, self, console } = member;
-  const { id, bumpRevision, token: clusterToken } = record;
+  const { bumpRevision, token: clusterToken } = record;
+  const id = installedId(record);
   const members = member.forceNewCluster ? null : record.members;
   const snapshot = openSnapshot(directory.snapshotPath, record.skipHashCheck);
   console.line(`restoring ${snapshot.title}`);
   const plan = { id, members: members ?? [self], bumpRevision, replaces: snapshot.info?.cluster };
-  await withStoppedMembers({ ...databaseOf(member), clusterToken }, (client) =>
+  const notices = await withStoppedMembers({ ...databaseOf(member), clusterToken }, (client) =>
     restoreStopped(client, [self.name], snapshot, plan),
   ).finally(() => snapshot.close());
+  for (const notice of notices) console.line(notice);
+}
+
+/**
+ * Founders must reject each other unless they begin with the same state, and the ids of their
+ * cluster derive from this one. Releases before 0.11.0 end no leases when they raise the revision.
+ */
+function installedId({ id, bumpRevision }: RestoreRecord): string {
+  if (bumpRevision === 0) return id;
+  return createHash('sha256').update(`${id} ends leases`).digest('hex').slice(0, id.length);
 }
 
 /** Restores the member from a snapshot of its own data, which it keeps if that fails. */
@@ -75,8 +87,10 @@ async function force(member: StartingMember): Promise<void> {
       const snapshot = openSnapshot(path, false);
       const replaces = snapshot.info?.cluster;
       const plan = { id: newRestoreId(), members: [self], bumpRevision: BUMP_REVISION, replaces };
-      await restoreStopped(client, [self.name], snapshot, plan).finally(() => snapshot.close());
-      for (const line of lossNotice(snapshot, BUMP_REVISION)) console.warning(line);
+      const restoring = restoreStopped(client, [self.name], snapshot, plan);
+      const notices = await restoring.finally(() => snapshot.close());
+      for (const line of [...lossNotice(snapshot, BUMP_REVISION), ...notices])
+        console.warning(line);
       console.warning('The old members stop for good when they reach this one. Add new ones');
     });
   } catch (error) {

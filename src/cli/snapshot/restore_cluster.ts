@@ -45,10 +45,12 @@ export function restoreCluster(
       if (fault !== null) throw new StartError(`cannot restore: ${fault.cause}`);
     }
     const id = newRestoreId();
-    await withStoppedMembers({ cluster: name, clusterToken: name, paths, lock }, (client) =>
+    const stopped = { cluster: name, clusterToken: name, paths, lock };
+    const notices = await withStoppedMembers(stopped, (client) =>
       restoreStopped(client, [...paths.keys()], snapshot, { id, members, bumpRevision }),
     );
     // `npm start` reads the record, so it is written last.
     directory.writeRecord({ version: 1, name, size, ports, token: restoredToken(name, id) });
+    for (const notice of notices) console.line(notice);
   });
 }
