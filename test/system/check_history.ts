@@ -136,7 +136,7 @@ class HistoryChecker {
   }
 
   checkLocks(): void {
-    const { model } = this.#replay;
+    const { model, tokens } = this.#replay;
     const momentAt = (revision: number) => ({ ...model.moment, revision });
     const checker = new LockChecker(this.#world, { model, momentAt });
     for (const { request, result, floor } of this.#callsOf(lock)) {
@@ -144,6 +144,12 @@ class HistoryChecker {
       const prefix = concatBytes([request.name, utf8('/')]);
       const grant = { prefix, key: result.key, lease: request.lease, revision: revisionOf(result) };
       checker.granted(grant, { floor, atUs: 0 });
+      const token = model.store.get(mapKey(result.key), grant.revision)?.createRevision;
+      if (token === undefined) continue;
+      holds(token > tokens.beforeRestore, 'Y7', () => {
+        return `the fencing token falls from ${tokens.beforeRestore} to ${token} across a restore`;
+      });
+      tokens.highest = Math.max(tokens.highest, token);
     }
   }
 

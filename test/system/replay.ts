@@ -3,6 +3,7 @@ import { CommandSchema } from '../../src/shared/api/gen/command_pb.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import type { ModelAnswer } from '../sim/model/answer.ts';
 import { ModelMachine } from '../sim/model/machine.ts';
+import { LOCK } from './keys.ts';
 
 export type Request = NonNullable<MessageInitShape<typeof CommandSchema>['request']>;
 
@@ -13,6 +14,10 @@ export class Replay {
   readonly #steps: { request: Request | null; revision: number }[] = [];
   readonly #granted = new Set<bigint>();
   #sequence = 0n;
+  /** The leases that the last restore has ended, because they held a place in the lock. */
+  endedLeases: readonly bigint[] = [];
+  /** The highest fencing token that a client has got, and the same before the last restore. */
+  readonly tokens = { highest: 0, beforeRestore: 0 };
 
   get revision(): number {
     return this.model.store.revision;
@@ -41,11 +46,19 @@ export class Replay {
     for (const step of [...steps, { request: null, revision }]) {
       if (step.request !== null) replay.apply(step.request);
       else {
+        replay.#endPlaces();
         replay.model.store.revision = step.revision;
         replay.#steps.push(step);
       }
     }
+    replay.tokens.highest = replay.tokens.beforeRestore = this.tokens.highest;
     return replay;
+  }
+
+  #endPlaces(): void {
+    const holdsPlace = (id: bigint) => this.model.keysOf(id).some((key) => key.startsWith(LOCK));
+    this.endedLeases = this.model.leases.filter(holdsPlace);
+    for (const ID of this.endedLeases) this.#execute({ case: 'leaseRevoke', value: { ID } });
   }
 
   #execute(request: Request): ModelAnswer {

@@ -11,6 +11,7 @@ import { Bounds } from './bounds.ts';
 import { count } from './counting.ts';
 import { CallError } from './doors/door.ts';
 import { EVENT_SCRIPTS } from './events.ts';
+import { attempt } from './patience.ts';
 import { describePlan, type EventName, MiB, type Plan } from './plan.ts';
 import { Replay } from './replay.ts';
 import { Scene, type Surroundings } from './scene.ts';
@@ -133,6 +134,10 @@ async function play(surroundings: Surroundings, directory: string, scenes: Scene
     const revision = await restore(site, backup);
     scene = new Scene(surroundings, scene.replay.restored(backup.revision, revision));
     scenes.push(scene);
+    // The contenders from before the backup ask again, and so does a new one.
+    for (const lease of [...scene.replay.endedLeases, undefined]) {
+      await attempt(scene.workload.lock(scene.client(0), lease));
+    }
     // Caches may still have the state from before the restore.
     for (let count = 0; count < 10; count++) await scene.nearReads.read();
     for (const member of site.members) await scene.readAll(member, revision);

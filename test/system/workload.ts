@@ -66,6 +66,12 @@ export class Workload {
     if (chance(prng, 0.4)) await history.call(client, Lease.method.leaseRevoke, { ID });
   }
 
+  /** Asks for the lock with this lease or a new one, and leaves the lease to expire. */
+  async lock(client: Client, id?: bigint): Promise<void> {
+    const lease = id ?? (await this.leaseKey(client, 2));
+    await this.#history.call(client, Lock.method.lock, { name: utf8(LOCK), lease });
+  }
+
   /** Grants a lease, and puts a key with it. @returns its id */
   async leaseKey(client: Client, seconds: number): Promise<bigint> {
     const ID = BigInt(randomInt(1, 2 ** 47));
