@@ -1,3 +1,11 @@
+import {
+  costBeyondIncluded,
+  costOf,
+  KINDS,
+  type Kind,
+  type Measured,
+} from '../shared/metrics/usage.ts';
+
 /** The monthly price of Cloudflare's paid plan, which a bill contains as well. */
 export const PLAN_DOLLARS = 5;
 
@@ -11,6 +19,8 @@ export interface Cost {
   readonly monthAsleep: number | null;
   /** The bill of a month like the last hour: with the plan, without what it includes. */
   readonly monthBill: number | null;
+  /** The time that these months stand for. Null: a member or the gateway does not tell it. */
+  readonly measured: Measured | null;
   /** The parts of the sums; empty where these are null. */
   readonly kinds: readonly KindOfCost[];
   readonly members: readonly MemberCost[];
@@ -85,11 +95,14 @@ export function readCost(metrics: string): Cost {
   };
   const single = (name: string) => samples.find((each) => each.name === name)?.value ?? null;
   const bill = sumOf('edgetcd_deployment_projected_month_bill_dollars');
+  const seconds = single('edgetcd_deployment_measured_seconds');
+  const windowSeconds = single('edgetcd_deployment_window_seconds');
   return {
     monthSoFar: sumOf(SO_FAR),
     month: sumOf(MONTH),
     monthAsleep: sumOf(MONTH, 'storage'),
     monthBill: bill === null ? null : bill + PLAN_DOLLARS,
+    measured: seconds === null || windowSeconds === null ? null : { seconds, windowSeconds },
     kinds: samples
       .filter(({ name }) => name === SO_FAR)
       .map(({ labels: { kind = '' }, value }) => ({
@@ -104,6 +117,27 @@ export function readCost(metrics: string): Cost {
     replicas: replicasOf(samples),
     leases: single('edgetcd_leases'),
     watches: single('etcd_debugging_mvcc_watcher_total'),
+  };
+}
+
+/** The usage of one kind in a month like the last hour. */
+export function projectedOf({ kinds }: Cost, kind: Kind): number {
+  return kinds.find((each) => each.kind === kind)?.projected ?? 0;
+}
+
+/** The same cost for a month with another usage. */
+export function withProjection(cost: Cost, used: (kind: Kind) => number): Cost {
+  const total = (price: typeof costOf): number =>
+    KINDS.reduce((sum, kind) => sum + price(kind, used(kind)), 0);
+  return {
+    ...cost,
+    month: total(costOf),
+    monthAsleep: costOf('storage', used('storage')),
+    monthBill: PLAN_DOLLARS + total(costBeyondIncluded),
+    kinds: cost.kinds.map((each) => {
+      const kind = KINDS.find((known) => known === each.kind);
+      return kind ? { ...each, projected: used(kind), month: costOf(kind, used(kind)) } : each;
+    }),
   };
 }
 

@@ -4,9 +4,11 @@ import { readCost } from './cost.ts';
 import { namedCost, withNamed } from './named_cost.ts';
 
 function deployment(count: number, error?: EtcdError): Etcd {
+  const created = new Date(0).toISOString();
   async function* list() {
     if (error) throw error;
-    for (let i = 0; i < count; i++) yield { monthDollars: 0.5, projection: { rows_written: 20e6 } };
+    for (let i = 0; i < count; i++)
+      yield { created, monthDollars: 0.5, projection: { rows_written: 20e6 } };
   }
   return { clusters: { list } } as unknown as Etcd;
 }

@@ -1,6 +1,6 @@
 import { Code, type Etcd, EtcdError } from '../client/index.ts';
-import { costBeyondIncluded, costOf, KINDS, type Kind } from '../shared/metrics/usage.ts';
-import { type Cost, PLAN_DOLLARS } from './cost.ts';
+import { KINDS, type Kind } from '../shared/metrics/usage.ts';
+import { type Cost, projectedOf, withProjection } from './cost.ts';
 
 /** The list makes a billed request to each member, so a look at the cost stops here. */
 export const NAMED_MAX = 1_000;
@@ -11,6 +11,8 @@ export interface NamedCost {
   readonly monthSoFar: number;
   /** The usage of a month like the last hour. */
   readonly projection: ReadonlyMap<Kind, number>;
+  /** How long each has existed. */
+  readonly agesSeconds: readonly number[];
   /** Why the sums are not those of all clusters; null if they are. */
   readonly lacking: string | null;
 }
@@ -18,7 +20,7 @@ export interface NamedCost {
 /** @returns null if the deployment lists no named clusters */
 export async function namedCost(etcd: Etcd, countMax = NAMED_MAX): Promise<NamedCost | null> {
   const projection = new Map<Kind, number>();
-  const sum = { count: 0, monthSoFar: 0, projection };
+  const sum = { count: 0, monthSoFar: 0, projection, agesSeconds: [] as number[] };
   let lacking: string | null = null;
   try {
     for await (const cluster of etcd.clusters.list()) {
@@ -30,6 +32,7 @@ export async function namedCost(etcd: Etcd, countMax = NAMED_MAX): Promise<Named
       }
       sum.count++;
       sum.monthSoFar += cluster.monthDollars;
+      sum.agesSeconds.push((Date.now() - Date.parse(cluster.created)) / 1000);
       for (const kind of KINDS) {
         projection.set(kind, (projection.get(kind) ?? 0) + (cluster.projection?.[kind] ?? 0));
       }
@@ -49,16 +52,15 @@ export async function namedCost(etcd: Etcd, countMax = NAMED_MAX): Promise<Named
 /** Adds them to the sums. What the plan includes counts once for all clusters. */
 export function withNamed(own: Cost, named: NamedCost | null): Cost {
   if (named === null || named.count === 0 || own.monthSoFar === null) return own;
-  const used = (kind: Kind): number =>
-    (own.kinds.find((each) => each.kind === kind)?.projected ?? 0) +
-    (named.projection.get(kind) ?? 0);
-  const total = (price: typeof costOf): number =>
-    KINDS.reduce((sum, kind) => sum + price(kind, used(kind)), 0);
+  const used = (kind: Kind): number => projectedOf(own, kind) + (named.projection.get(kind) ?? 0);
+  // An app may use only its named clusters, so that the default cluster is younger.
+  const oldest = named.agesSeconds.reduce((a, b) => Math.max(a, b), own.measured?.seconds ?? 0);
   return {
-    ...own,
+    ...withProjection(own, used),
     monthSoFar: own.monthSoFar + named.monthSoFar,
-    month: total(costOf),
-    monthAsleep: costOf('storage', used('storage')),
-    monthBill: PLAN_DOLLARS + total(costBeyondIncluded),
+    measured: own.measured && {
+      ...own.measured,
+      seconds: Math.min(oldest, own.measured.windowSeconds),
+    },
   };
 }

@@ -170,6 +170,8 @@ describe('each screen does its work', () => {
     await page.getByText('A month asleep').waitFor();
     await page.getByText(/awake now|The cluster sleeps/).waitFor();
     await page.getByRole('cell', { name: /Rows written/ }).waitFor();
+    await page.getByText(/younger than an hour\./).waitFor();
+    await page.getByText(/ of 100,000 rows written/).waitFor();
     expect(site.reports).toEqual([]);
   });
 });

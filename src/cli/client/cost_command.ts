@@ -1,4 +1,12 @@
-import { describeReason, type MemberCost, PLAN_DOLLARS, readCost } from '../../browse/cost.ts';
+import {
+  type Cost,
+  describeReason,
+  type MemberCost,
+  PLAN_DOLLARS,
+  readCost,
+} from '../../browse/cost.ts';
+import { dayOnFreePlan } from '../../browse/free_plan.ts';
+import { atMeasuredRate, measuredNote, measuredTime } from '../../browse/measured_cost.ts';
 import { NAMED_MAX, type NamedCost, namedCost, withNamed } from '../../browse/named_cost.ts';
 import { usageLimits } from '../../shared/config/prices.ts';
 import type { Commands } from '../command.ts';
@@ -22,6 +30,7 @@ export const commands: Commands = {
     ],
     notes: [
       'The figures are those of /metrics: docs/operation/metrics.md explains them.',
+      'It also compares a day of the same usage with the limits of the Free plan.',
       'The sums include the named clusters, which need a credential such as EDGETCD_OPERATOR_TOKEN.',
       'Where clients log in, the user needs the role root.',
     ],
@@ -41,49 +50,73 @@ async function cost(task: Task): Promise<void> {
   }
   const named = await namedOf(task);
   const found = withNamed(own, named);
+  if (format === 'json') out.line(JSON.stringify(jsonOf(found, named)));
+  else for (const line of linesOf(atMeasuredRate(found), named)) out.line(line);
+}
+
+/** `month` and `month_bill` are those of the metrics, and `measured` has those of the text. */
+function jsonOf(found: Cost, named: NamedCost | null): object {
   const { leases, watches } = found;
-  if (format === 'json') {
-    const sums = {
-      so_far: found.monthSoFar,
-      month: found.month,
-      month_asleep: found.monthAsleep,
-      month_bill: found.monthBill === null ? null : found.monthBill - PLAN_DOLLARS,
-      ...(named && {
-        named_clusters: { count: named.count, so_far: named.monthSoFar, complete: !named.lacking },
-      }),
-    };
-    const members = found.members.map(({ name, isAwake, reasons, wakesAtMs }) => ({
-      name,
-      awake: isAwake,
-      reasons: Object.fromEntries(reasons.map(({ reason, count }) => [reason, count])),
-      wakes: wakesAtMs === null ? null : new Date(wakesAtMs).toISOString(),
-    }));
-    const replicas = found.replicas.map(({ name, isAwake, monthSoFar }) => ({
-      name,
-      awake: isAwake,
-      so_far: monthSoFar,
-    }));
-    const listed = replicas.length > 0 && { replicas };
-    out.line(JSON.stringify({ ...sums, leases, watches, members, ...listed }));
-    return;
-  }
+  const monthOf = ({ month, monthBill }: Cost) => ({
+    month,
+    month_bill: monthBill === null ? null : monthBill - PLAN_DOLLARS,
+  });
+  const steady = atMeasuredRate(found);
+  const daily = dayOnFreePlan(steady).map(({ kind, used, limit, remedy }) => [
+    kind,
+    { used, limit, remedy },
+  ]);
+  const sums = {
+    so_far: found.monthSoFar,
+    ...monthOf(found),
+    month_asleep: found.monthAsleep,
+    measured: found.measured && { seconds: found.measured.seconds, ...monthOf(steady) },
+    free_plan_day: Object.fromEntries(daily),
+    ...(named && {
+      named_clusters: { count: named.count, so_far: named.monthSoFar, complete: !named.lacking },
+    }),
+  };
+  const members = found.members.map(({ name, isAwake, reasons, wakesAtMs }) => ({
+    name,
+    awake: isAwake,
+    reasons: Object.fromEntries(reasons.map(({ reason, count }) => [reason, count])),
+    wakes: wakesAtMs === null ? null : new Date(wakesAtMs).toISOString(),
+  }));
+  const replicas = found.replicas.map(({ name, isAwake, monthSoFar }) => ({
+    name,
+    awake: isAwake,
+    so_far: monthSoFar,
+  }));
+  return { ...sums, leases, watches, members, ...(replicas.length > 0 && { replicas }) };
+}
+
+function* linesOf(found: Cost, named: NamedCost | null): Iterable<string> {
   const dollars = (value: number | null): string => {
     return value === null ? 'not known yet' : `$${value.toFixed(value < 0.1 ? 4 : 2)}`;
   };
-  out.line(`this month so far            ${dollars(found.monthSoFar)}`);
-  out.line(`a month like the last hour   ${dollars(found.month)}`);
-  out.line(`a month asleep               ${dollars(found.monthAsleep)}`);
-  out.line(`the bill, with the $${PLAN_DOLLARS} plan   ${dollars(found.monthBill)}`);
+  const time = measuredTime(found);
+  const sum = (label: string, value: number | null): string =>
+    `${label.padEnd(`a month like ${time}`.length)}   ${dollars(value)}`;
+  yield sum('this month so far', found.monthSoFar);
+  yield sum(`a month like ${time}`, found.month);
+  yield sum('a month asleep', found.monthAsleep);
+  yield sum(`the bill, with the $${PLAN_DOLLARS} plan`, found.monthBill);
   if (named?.count) {
     const share = `${dollars(named.monthSoFar)} so far`;
-    out.line(`these sums include ${counted(named.count, 'named cluster')}, with ${share}`);
+    yield `these sums include ${counted(named.count, 'named cluster')}, with ${share}`;
   }
-  for (const member of found.members) out.line(`${member.name} ${stateOf(member)}`);
+  const note = measuredNote(found, named);
+  if (note !== null) yield note;
+  yield `a day like ${time}, against the limits of the Free plan:`;
+  for (const { text, remedy } of dayOnFreePlan(found)) {
+    yield remedy === null ? `  ok    ${text}` : `  over  ${text}: ${remedy}`;
+  }
+  for (const member of found.members) yield `${member.name} ${stateOf(member)}`;
   for (const { name, isAwake, monthSoFar } of found.replicas) {
-    out.line(`${name} ${isAwake ? 'is awake' : 'sleeps'}, and has cost ${dollars(monthSoFar)}`);
+    yield `${name} ${isAwake ? 'is awake' : 'sleeps'}, and has cost ${dollars(monthSoFar)}`;
   }
-  if (leases === null) return;
-  out.line(`open now: ${counted(leases, 'lease')}, ${watches} watches at this member`);
+  if (found.leases === null) return;
+  yield `open now: ${counted(found.leases, 'lease')}, ${found.watches} watches at this member`;
 }
 
 /** null: there are none, or the command is about one of them. */

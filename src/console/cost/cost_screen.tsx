@@ -1,5 +1,7 @@
 import { CircleDollarSign, RefreshCw } from 'lucide-preact';
 import { type Cost as Costs, PLAN_DOLLARS } from '../../browse/cost.ts';
+import { dayOnFreePlan } from '../../browse/free_plan.ts';
+import { atMeasuredRate, measuredNote, measuredTime } from '../../browse/measured_cost.ts';
 import { type NamedCost, withNamed } from '../../browse/named_cost.ts';
 import { billing } from '../../shared/config/prices.ts';
 import { Empty, Problem, ScreenHead } from '../ui/screen.tsx';
@@ -31,22 +33,51 @@ export function Cost() {
           <p>It is another etcd. edgetcd counts what Cloudflare would bill for each request.</p>
         </Empty>
       )}
-      {value !== null && value.members.length > 0 && (
-        <>
-          <Sums cost={withNamed(value, named)} />
-          <ReplicaShare cost={value} />
-          {named !== null && <NamedShare named={named} />}
-          {value.members.length === 1 && (
-            <p class="muted">
-              These are the figures of the member {value.members[0]?.name}. Members that have
-              addresses of their own count for themselves.
-            </p>
-          )}
-          <Awake cost={value} />
-          {value.kinds.length > 0 && <Shares kinds={value.kinds} />}
-        </>
-      )}
+      {value !== null && value.members.length > 0 && <Figures own={value} named={named} />}
     </div>
+  );
+}
+
+function Figures({ own, named }: { readonly own: Costs; readonly named: NamedCost | null }) {
+  const all = atMeasuredRate(withNamed(own, named));
+  const hasSums = own.kinds.length > 0;
+  const note = measuredNote(all, named);
+  return (
+    <>
+      <Sums cost={all} />
+      {hasSums && note !== null && <p class="muted">{note}</p>}
+      <ReplicaShare cost={own} />
+      {named !== null && <NamedShare named={named} />}
+      {own.members.length === 1 && (
+        <p class="muted">
+          These are the figures of the member {own.members[0]?.name}. Members that have addresses of
+          their own count for themselves.
+        </p>
+      )}
+      <Awake cost={own} />
+      {hasSums && (
+        <Shares kinds={atMeasuredRate(own, all.measured).kinds} time={measuredTime(all)} />
+      )}
+      {hasSums && <FreePlan cost={all} />}
+    </>
+  );
+}
+
+function FreePlan({ cost }: { readonly cost: Costs }) {
+  return (
+    <section class="card">
+      <h2>A day like {measuredTime(cost)}, on the Free plan</h2>
+      {dayOnFreePlan(cost).map(({ kind, text, remedy }) => (
+        <p key={kind}>
+          {text}
+          {remedy !== null && (
+            <>
+              . <strong>Over the limit:</strong> {remedy}.
+            </>
+          )}
+        </p>
+      ))}
+    </section>
   );
 }
 
@@ -59,7 +90,7 @@ function Sums({ cost }: { readonly cost: Costs }) {
     <div class="cards">
       <Sum title="This month so far" sum={monthSoFar} note="at list prices" />
       <Sum title="A month asleep" sum={monthAsleep} note="only the storage" />
-      <Sum title="A month like the last hour" sum={month} note={hourNote(month)} />
+      <Sum title={`A month like ${measuredTime(cost)}`} sum={month} note={hourNote(month)} />
       <Sum
         title="The bill of such a month"
         sum={monthBill}

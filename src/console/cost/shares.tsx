@@ -13,8 +13,8 @@ const NAMES: Readonly<Record<string, readonly [name: string, about: string]>> = 
   backups: ['Backups', 'requests to the bucket'],
 };
 
-/** A month like the last hour against a month asleep, and what each kind of use costs. */
-export function Shares({ kinds }: Pick<Cost, 'kinds'>) {
+/** A month like the measured time against a month asleep, and what each kind of use costs. */
+export function Shares({ kinds, time }: Pick<Cost, 'kinds'> & { readonly time: string }) {
   const sum = kinds.reduce((sum, { month }) => sum + month, 0);
   // Another release does not say it.
   const hasPlan = kinds.some(({ included }) => included !== null);
@@ -22,7 +22,7 @@ export function Shares({ kinds }: Pick<Cost, 'kinds'>) {
     <section class="card shares">
       <h2>A month awake and asleep</h2>
       <div class="bars" aria-hidden>
-        <span>Like the last hour</span>
+        <span>Like {time}</span>
         <Bar kinds={kinds} sum={sum} />
         <span>Asleep</span>
         <Bar kinds={kinds.filter(({ kind }) => kind === 'storage')} sum={sum} />
@@ -32,7 +32,7 @@ export function Shares({ kinds }: Pick<Cost, 'kinds'>) {
           <tr>
             <th>For</th>
             <th class="number">So far</th>
-            <th class="number">Like the last hour</th>
+            <th class="number">Like {time}</th>
             {hasPlan && <th class="number">Of what the plan includes</th>}
           </tr>
         </thead>

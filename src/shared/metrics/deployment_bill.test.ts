@@ -39,3 +39,10 @@ it('counts a kind as zero that a member of an earlier release does not report', 
   const series = rendered({ m1: { ...awake, month } as MemberUsage });
   expect(series.get('edgetcd_month_cost_dollars{member="m1",kind="backups"}')).toBe(0);
 });
+
+it('has the measured time of its oldest member, and none beside an earlier release', () => {
+  const aged = (seconds: number) => ({ ...awake, measured: { seconds, windowSeconds: 3_700 } });
+  const measured = (m2: MemberUsage) =>
+    rendered({ m1: aged(60), m2 }).get('edgetcd_deployment_measured_seconds');
+  expect([measured(aged(500)), measured(awake)]).toEqual([500, undefined]);
+});

@@ -1,7 +1,7 @@
 import { prices } from '../config/prices.ts';
 import type { ListedReplica } from './deployment_replicas.ts';
 import { Registry } from './registry.ts';
-import { costBeyondIncluded, costOf, KINDS, type MemberUsage } from './usage.ts';
+import { costBeyondIncluded, costOf, KINDS, type Measured, type MemberUsage } from './usage.ts';
 
 const PERIODS = [
   ['month', 'month', 'in this month (UTC) so far'],
@@ -29,7 +29,13 @@ export function renderBill(
     recordMembers(registry, period, usages);
     if (hasSums && isComplete) recordSums(registry, period, all);
   }
-  if (hasSums && isComplete) recordIncluded(registry);
+  if (hasSums && isComplete) {
+    recordMeasured(
+      registry,
+      all.map((usage) => usage?.measured),
+    );
+    recordIncluded(registry);
+  }
   return registry.render();
 }
 
@@ -75,6 +81,21 @@ function recordSums(
     cost.with(kind).set(costOf(kind, quantity));
     bill.with(kind).set(costBeyondIncluded(kind, quantity));
   }
+}
+
+/** A deployment is as old as its oldest object. An earlier release does not tell its age. */
+function recordMeasured(r: Registry, all: readonly (Measured | undefined)[]): void {
+  if (!all.every((each) => each !== undefined)) return;
+  const share = ({ seconds, windowSeconds }: Measured): number => seconds / windowSeconds;
+  const oldest = all.reduce((a, b) => (share(b) > share(a) ? b : a));
+  r.gauge(
+    'edgetcd_deployment_window_seconds',
+    'The time that the projected metrics extend to a month: the last 60 to 70 minutes.',
+  ).set(oldest.windowSeconds);
+  r.gauge(
+    'edgetcd_deployment_measured_seconds',
+    'How much of that window the deployment has metered. The time before counts as idle.',
+  ).set(oldest.seconds);
 }
 
 function recordIncluded(r: Registry): void {

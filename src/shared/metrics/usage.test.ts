@@ -123,5 +123,16 @@ describe('a month like the last hour', () => {
     const history = new UsageHistory(null, START);
     history.add(counts({ activeSeconds: 6 }), 0, START + 6_000);
     expect(history.projection().duration).toBeCloseTo((6 / 3_606) * MONTH_SECONDS * 0.128, 6);
+    expect(history.measured).toEqual({ seconds: 6, windowSeconds: 3_606 });
+    expect(next(history, START + 65 * MINUTE).measured.seconds).toBe(3_900);
+    expect(next(history, START + DAY).measured).toEqual({ seconds: 3_600, windowSeconds: 3_600 });
+  });
+
+  it('is measured since the oldest part, in the row of a release that kept no start', () => {
+    const history = new UsageHistory(null, START);
+    history.add(counts({ call: 1 }), 0, START + 12 * MINUTE);
+    const { sinceMs: _, ...row } = JSON.parse(history.encode());
+    const upgraded = new UsageHistory(JSON.stringify(row), START + 15 * MINUTE);
+    expect(next(upgraded, START + 15 * MINUTE).measured.seconds).toBe(5 * 60);
   });
 });

@@ -35,12 +35,22 @@ export type Kind = keyof typeof prices;
 export type Usage = Readonly<Record<Kind, number>>;
 export const KINDS = Object.keys(prices) as readonly Kind[];
 
+/** The time that a projection stands for. */
+export interface Measured {
+  /** The last hour, which begins with a whole part, and so is up to one part longer. */
+  readonly windowSeconds: number;
+  /** How much of that the object has metered. The projection counts the time before as idle. */
+  readonly seconds: number;
+}
+
 /** What one member reports for the bill of its deployment. */
 export interface MemberUsage {
   /** The usage of this month so far. An earlier release knows fewer kinds. */
   readonly month: Usage;
   /** The usage of a month like the last hour. */
   readonly projection: Usage;
+  /** Absent in earlier releases. */
+  readonly measured?: Measured | undefined;
   /** The current members, if they differ from the founders of the cluster. */
   readonly members: readonly MemberHint[] | null;
   /** Absent in earlier releases. */
@@ -56,7 +66,7 @@ export interface MemberUsage {
 }
 
 /** What one replica reports. */
-export interface ReplicaUsage extends Pick<MemberUsage, 'month' | 'projection'> {
+export interface ReplicaUsage extends Pick<MemberUsage, 'month' | 'projection' | 'measured'> {
   readonly isAwake: boolean;
   /** Both null while its state is not in memory. */
   readonly ageMs: number | null;
@@ -119,6 +129,8 @@ interface Saved {
   readonly members: readonly MemberHint[] | null;
   /** Absent in rows of earlier releases. */
   readonly usedMs?: number | null;
+  /** When the history began. Earlier releases ignore it, and drop it when they save. */
+  readonly sinceMs?: number;
   readonly replicas?: readonly HostLocation[];
   /** Counts of the last hour, by the number of the part since 1970. */
   readonly parts: Readonly<Record<string, Partial<Counts>>>;
@@ -139,6 +151,7 @@ export class UsageHistory {
   replicas: readonly HostLocation[] = [];
   /** When a client last used the member; null if that is unknown. */
   usedMs: number | null;
+  #sinceMs: number;
   #atMs: number;
   #storedBytes = 0;
   #month = noCounts();
@@ -148,6 +161,7 @@ export class UsageHistory {
   constructor(text: string | null, wallMs: number) {
     const saved = parse(text);
     this.#atMs = saved?.atMs ?? wallMs;
+    this.#sinceMs = saved === null ? wallMs : startOf(saved);
     this.usedMs = saved?.usedMs ?? null;
     if (saved === null) return;
     this.members = saved.members;
@@ -178,16 +192,24 @@ export class UsageHistory {
     }
   }
 
-  /** What a month like the last hour would use, with the storage of now. */
-  projection(): Usage {
-    const first = Math.floor(this.#atMs / partMs) - partsPerHour;
-    const hour = noCounts();
+  get measured(): Measured {
+    const windowMs = partsPerHour * partMs + (this.#atMs % partMs);
+    const ms = Math.min(windowMs, this.#atMs - this.#sinceMs);
+    return { windowSeconds: windowMs / 1000, seconds: ms / 1000 };
+  }
+
+  /**
+   * What a month like the last hour would use, with the storage of now.
+   * @param unsaved what was counted after the last {@link add}
+   */
+  projection(unsaved: Readonly<Counts> = noCounts()): Usage {
+    const hour = { ...unsaved };
     for (const counts of this.#parts.values()) {
       for (const name of COUNTS) hour[name] += counts[name];
     }
-    // A young member counts as idle before its start: its first minutes, which often have an
-    // import or a test, would otherwise stand for the whole hour.
-    const months = billing.monthSeconds / ((this.#atMs - first * partMs) / 1000);
+    // A young member counts as idle before its start, so that the projections of members, replicas
+    // and named clusters of any age add up. `measured` tells how young it is.
+    const months = billing.monthSeconds / this.measured.windowSeconds;
     for (const name of COUNTS) hour[name] *= months;
     hour.byteSeconds = this.#storedBytes * billing.monthSeconds;
     return usageOf(hour);
@@ -200,6 +222,7 @@ export class UsageHistory {
       month: this.#month,
       members: this.members,
       usedMs: this.usedMs,
+      sinceMs: this.#sinceMs,
       ...(this.replicas.length > 0 && { replicas: this.replicas }),
       parts: Object.fromEntries([...this.#parts].map(([part, counts]) => [part, used(counts)])),
     };
@@ -215,11 +238,17 @@ export class UsageHistory {
     const storedMs = Math.max(0, nowMs - Math.max(monthMs, this.#atMs));
     this.#month.byteSeconds += (this.#storedBytes * storedMs) / 1000;
     this.#atMs = nowMs;
+    this.#sinceMs = Math.min(this.#sinceMs, nowMs);
     const last = Math.floor(nowMs / partMs);
     for (const part of this.#parts.keys()) {
       if (part < last - partsPerHour || part > last) this.#parts.delete(part);
     }
   }
+}
+
+/** The row of an earlier release vouches only for the time since its oldest part. */
+function startOf({ sinceMs, atMs, parts }: Saved): number {
+  return sinceMs ?? Math.min(atMs, ...Object.keys(parts).map((part) => Number(part) * partMs));
 }
 
 function startOfMonth(ms: number): number {

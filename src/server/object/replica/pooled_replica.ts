@@ -145,11 +145,12 @@ export class PooledReplica {
     const { meter, server } = this.lifecycle;
     if (server === null) meter.usage.load();
     else meter.usage.save();
-    const { month, projection } = meter.usage.usage;
+    const { month, projection, measured } = meter.usage.usage;
     const ageMs = server?.node.estimatedAgeMs ?? Number.POSITIVE_INFINITY;
     return {
       month,
       projection,
+      measured,
       isAwake: server?.node.isQuiescent === false || this.#streams.lastingCount > 0,
       ageMs: Number.isFinite(ageMs) ? ageMs : null,
       revision: server?.machine.revision ?? null,
