@@ -192,14 +192,22 @@ export class Presence {
    * over and leave. @throws the reason for which the round has ended
    */
   async #stay(signal: AbortSignal, written: () => void): Promise<void> {
-    const revision = await within(this.#put(), { signal, deadlineMs: Infinity });
-    written();
     const deletions = new WatchBuilder(this.#calls, this.#space).key(this.#key).only('delete');
-    deletions.startRevision(revision + 1).signal(signal);
+    const write = async (): Promise<void> => {
+      const revision = await within(this.#put(), { signal, deadlineMs: Infinity });
+      deletions.startRevision(revision + 1).signal(signal);
+    };
+    await write();
+    written();
     for (;;) {
       try {
         for await (const _ of deletions) await this.#put();
       } catch (error) {
+        // The watch may have missed a deletion, but that is no reason to end the lease.
+        if (error instanceof EtcdWatchCompactedError) {
+          await write();
+          continue;
+        }
         if (!(error instanceof EtcdWatchCanceledError)) throw error;
         // A client that may only write the key cannot watch it.
         const isFull = error.code === Code.resourceExhausted;
@@ -233,7 +241,7 @@ export class Presence {
 
 /** Whether the key can return after this error, with a new lease and a new watch. */
 function mayPass(error: unknown): boolean {
-  const passing = [EtcdLeaseInvalidError, EtcdWatchCompactedError, EtcdClusterReplacedError];
+  const passing = [EtcdLeaseInvalidError, EtcdClusterReplacedError];
   if (isResumable(error) || passing.some((kind) => error instanceof kind)) return true;
   const codes: readonly Code[] = [Code.deadlineExceeded, Code.resourceExhausted];
   return error instanceof EtcdError && (error.outcome === 'unknown' || codes.includes(error.code));

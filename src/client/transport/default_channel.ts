@@ -1,6 +1,6 @@
 import type { StreamMethods } from '../../shared/api/gen/messages.ts';
 import type { Clock } from '../clock.ts';
-import { connectionLost } from '../error.ts';
+import { connectionLost, isResumable } from '../error.ts';
 import { HangUp, nowMs, onAbort, sleepBy } from '../limits.ts';
 import type { CallContext, Encoded, Fetcher, StreamPath } from './channel.ts';
 import { HttpChannel } from './http_channel.ts';
@@ -81,9 +81,11 @@ export class DefaultChannel extends HttpChannel {
     // Not in `finally`, which runs only when the caller reads on.
     onAbort(over.signal, (reason) => {
       // The watch that moves returns at once. Otherwise the session closes when it is idle.
-      if (--shared.streams > 0 || reason === MOVED) return;
-      this.#shared[opener] = undefined;
-      session.close();
+      const isUnused = --shared.streams === 0 && reason !== MOVED;
+      // A held lease may keep the session of a stalled member open. Watches resume on another.
+      const isLeft = isUnused || isResumable(reason);
+      if (isLeft && this.#shared[opener] === shared) this.#shared[opener] = undefined;
+      if (isUnused) session.close();
     });
     try {
       // Over HTTP, a hold only finds out whether the server can be reached.
