@@ -135,6 +135,56 @@ describe('each screen does its work', () => {
     await next.release();
   });
 
+  it('Locks and Keys: read a short lease again, but no long one and none while hidden', async () => {
+    const { etcd } = site;
+    const call = (TTL: number) => etcd.call('/v3/lease/grant', { TTL });
+    const [{ ID: short }, { ID: long }] = await Promise.all([call(60), call(3_600)]);
+    await etcd.put('servers/a').value('a').lease(short);
+    await etcd.put('servers/b').value('b').lease(long);
+    const reads = async () => {
+      const calls = /^grpc_server_started_total.*"LeaseTimeToLive".* (\d+)$/m;
+      const pages = site.cluster.endpoints.map(async (url) =>
+        (await fetch(`${url}/metrics`)).text(),
+      );
+      return (await Promise.all(pages)).reduce(
+        (sum, text) => sum + Number(calls.exec(text)?.[1] ?? 0),
+        0,
+      );
+    };
+    const open = async (hash: string) => {
+      const page = await site.visit();
+      await page.clock.install();
+      await page.goto(`${site.url}?again${hash}`);
+      await page
+        .getByText(/^at least/)
+        .first()
+        .waitFor();
+      return page;
+    };
+    // Only the clock of the page jumps, so for the page the lease has been renewed.
+    for (const hash of ['#/locks?view=leases', '#/keys?key=servers/a']) {
+      await etcd.leaseById(short).keepaliveOnce();
+      const page = await open(hash);
+      const before = await reads();
+      await page.clock.fastForward(45_000);
+      await expect.poll(reads, { timeout: 20_000 }).toBeGreaterThan(before);
+      await page.getByText(/^at least [2-5]\d s$/).waitFor();
+      await page.close();
+    }
+    await etcd.leaseById(short).keepaliveOnce();
+    const [ofLong, hidden] = [
+      await open('#/keys?key=servers/b'),
+      await open('#/keys?key=servers/a'),
+    ];
+    await hidden.evaluate(`Object.defineProperty(document, 'visibilityState', { value: 'hidden' });
+      document.dispatchEvent(new Event('visibilitychange'))`);
+    const before = await reads();
+    for (const page of [hidden, ofLong]) await page.clock.fastForward(600_000);
+    await ofLong.getByText(/^at least 49 min/).waitFor();
+    expect(await reads()).toBe(before);
+    for (const ID of [short, long]) await etcd.call('/v3/lease/revoke', { ID });
+  });
+
   it('Members: shows each, and moves the leader', async () => {
     const page = await site.visit('#/members');
     const cards = page.getByRole('article');

@@ -4,8 +4,9 @@ import { deadlineOf, type KeyRecord } from '../../shared/records/record.ts';
 import { linkTo } from '../route.ts';
 import { ChangeTime } from '../ui/change_time.tsx';
 import { Fact } from '../ui/fact.tsx';
-import { duration, TimeLeft } from '../ui/lease_time.tsx';
+import { duration } from '../ui/lease_time.ts';
 import { Bytes, number, size } from '../ui/text.tsx';
+import { TimeLeft } from '../ui/time_left.tsx';
 import { useData } from '../ui/use_data.ts';
 import { useNow } from '../ui/use_now.ts';
 
@@ -79,14 +80,15 @@ function Deadline({ atMs }: { readonly atMs: number }) {
 
 function Expiry({ lease }: { readonly lease: bigint }) {
   const nowMs = useNow();
-  const { value: time } = useData(async (etcd) => {
+  const { value: time, reload } = useData(async (etcd) => {
+    const readMs = Date.now();
     const { TTL, grantedTTL } = await etcd.call('/v3/lease/timetolive', { ID: lease });
-    return { endsMs: Date.now() + TTL * 1_000, grantedSeconds: grantedTTL };
+    return { readMs, leftSeconds: TTL, grantedSeconds: grantedTTL };
   });
   return (
     <Fact name="Ends with its lease">
       <a href={linkTo('locks', { lease: lease.toString(16) })}>{lease.toString(16)}</a>{' '}
-      <TimeLeft time={time} nowMs={nowMs} />
+      <TimeLeft time={time} nowMs={nowMs} read={reload} />
     </Fact>
   );
 }

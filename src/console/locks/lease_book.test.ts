@@ -49,7 +49,7 @@ describe('the book of leases', () => {
     expect(book.unread).toEqual([]);
     expect(queues()).toEqual({ job: [7n] });
     expect(book.otherLeases.map(({ id }) => id)).toEqual([8n]);
-    expect(book.lease(7n)?.time).toEqual({ endsMs: NOW_MS + 30_000, grantedSeconds: 60 });
+    expect(book.lease(7n)?.time).toEqual({ readMs: NOW_MS, leftSeconds: 30, grantedSeconds: 60 });
   });
 
   it('orders a queue by the revisions at which its keys were created', () => {

@@ -1,7 +1,7 @@
 import type { messages } from '../../client/index.ts';
 import { compareBytes, equalBytes, mapKey } from '../../shared/lib/bytes.ts';
 import { lockNameOf } from '../../shared/records/record.ts';
-import type { LeaseTime } from '../ui/lease_time.tsx';
+import type { LeaseTime } from '../ui/lease_time.ts';
 
 /** A place in the queue for a lock or for the leadership of an election. */
 export interface Place {
@@ -89,10 +89,10 @@ export class LeaseBook {
   /** Notes the response about a lease. A negative TTL means that the lease has ended. */
   noteLease(
     { ID: id, TTL, grantedTTL, keys }: messages.LeaseTimeToLiveResponse,
-    nowMs: number,
+    readMs: number,
   ): void {
     if (TTL < 0) return this.removeLease(id);
-    this.#leaseOf(id).time = { endsMs: nowMs + TTL * 1_000, grantedSeconds: grantedTTL };
+    this.#leaseOf(id).time = { readMs, leftSeconds: TTL, grantedSeconds: grantedTTL };
     for (const key of keys) this.#attach(key, id);
   }
 

@@ -3,9 +3,10 @@ import { useState } from 'preact/hooks';
 import { isEditing } from '../connection.ts';
 import { linkTo } from '../route.ts';
 import { Fact } from '../ui/fact.tsx';
-import { duration, TimeLeft } from '../ui/lease_time.tsx';
+import { duration } from '../ui/lease_time.ts';
 import { Bytes, counted } from '../ui/text.tsx';
 import { useReading } from '../ui/use_data.ts';
+import { LeaseTimeLeft } from './lease_time_left.tsx';
 import type { LockTable } from './lock_table.ts';
 import { RevokeLease } from './revoke_lease.tsx';
 
@@ -40,7 +41,7 @@ export function LeasePane({ table, id, nowMs }: Props) {
       {lease?.time && (
         <dl class="facts">
           <Fact name="Time left">
-            <TimeLeft time={lease.time} nowMs={nowMs} />
+            <LeaseTimeLeft table={table} id={id} nowMs={nowMs} />
           </Fact>
           <Fact name="Granted for">{duration(lease.time.grantedSeconds)}</Fact>
         </dl>

@@ -1,12 +1,12 @@
 import { Clock3, Crown, Lock } from 'lucide-preact';
 import { equalBytes } from '../../shared/lib/bytes.ts';
 import { goTo } from '../route.ts';
-import { TimeLeft } from '../ui/lease_time.tsx';
 import { Empty } from '../ui/screen.tsx';
 import { Bytes, counted, number } from '../ui/text.tsx';
 import { VirtualList } from '../ui/virtual_list.tsx';
 import { Holder } from './holder.tsx';
 import type { LeaseState, LockState } from './lease_book.ts';
+import { LeaseTimeLeft } from './lease_time_left.tsx';
 import type { LockTable } from './lock_table.ts';
 
 const ROW_HEIGHT = 56;
@@ -41,13 +41,12 @@ export function LockList({ table, nowMs, selected }: Props<Uint8Array | undefine
   );
 }
 
-interface LockRowProps {
-  readonly lock: LockState;
+interface RowProps {
   readonly table: LockTable;
   readonly nowMs: number;
 }
 
-function LockRow({ lock, table, nowMs }: LockRowProps) {
+function LockRow({ lock, table, nowMs }: RowProps & { readonly lock: LockState }) {
   const { name, queue } = lock;
   const [holder] = queue;
   const isElection = holder.value.length > 0;
@@ -59,7 +58,7 @@ function LockRow({ lock, table, nowMs }: LockRowProps) {
         <span class="name">
           <Bytes bytes={name} />
         </span>
-        <TimeLeft time={table.book.lease(holder.lease)?.time} nowMs={nowMs} />
+        <LeaseTimeLeft table={table} id={holder.lease} nowMs={nowMs} />
         <span class="name muted">
           <Holder place={holder} />
         </span>
@@ -90,21 +89,21 @@ export function LeaseList({ table, nowMs, selected }: Props<bigint | null>) {
       open={(index) => goTo('locks', { lease: leases[index]?.id.toString(16) })}
       row={(index) => {
         const lease = leases[index];
-        return lease && <LeaseRow lease={lease} nowMs={nowMs} />;
+        return lease && <LeaseRow lease={lease} table={table} nowMs={nowMs} />;
       }}
     />
   );
 }
 
-function LeaseRow({ lease, nowMs }: { readonly lease: LeaseState; readonly nowMs: number }) {
-  const { id, time, keys } = lease;
+function LeaseRow({ lease, table, nowMs }: RowProps & { readonly lease: LeaseState }) {
+  const { id, keys } = lease;
   const [first] = keys.values();
   return (
     <>
       <Clock3 size={15} class="icon" aria-hidden />
       <div class="two-lines">
         <span class="name">{id.toString(16)}</span>
-        <TimeLeft time={time} nowMs={nowMs} />
+        <LeaseTimeLeft table={table} id={id} nowMs={nowMs} />
         <span class="name muted">{first && <Bytes bytes={first} />}</span>
         <span class="muted">{counted(keys.size, 'key')}</span>
       </div>

@@ -5,14 +5,17 @@ import { isEditing } from '../connection.ts';
 import { linkTo } from '../route.ts';
 import { ChangeTime } from '../ui/change_time.tsx';
 import { Fact } from '../ui/fact.tsx';
-import { TimeLeft } from '../ui/lease_time.tsx';
 import { Bytes, number } from '../ui/text.tsx';
 import { useReading } from '../ui/use_data.ts';
 import { ValueView } from '../ui/value_view.tsx';
 import { Holder } from './holder.tsx';
 import type { Place } from './lease_book.ts';
+import { LeaseTimeLeft } from './lease_time_left.tsx';
 import type { LockTable } from './lock_table.ts';
 import { RevokeLease } from './revoke_lease.tsx';
+
+/** The time of each waiter costs a request every few seconds, and a queue may have hundreds. */
+const FOLLOWED_MAX = 50;
 
 interface Props {
   readonly table: LockTable;
@@ -82,14 +85,14 @@ function Hold({ place, table, nowMs }: PlaceProps) {
         >
           {number(token)}
         </Fact>
-        <Fact name="Since">
+        <Fact name="Joined the queue">
           revision {number(token)}
           <ChangeTime of={key} revision={token}>
             ,{' '}
           </ChangeTime>
         </Fact>
         <Fact name="Time left">
-          <TimeLeft time={table.book.lease(lease)?.time} nowMs={nowMs} />
+          <LeaseTimeLeft table={table} id={lease} nowMs={nowMs} />
         </Fact>
       </dl>
       {value.length > 0 && <ValueView bytes={value} />}
@@ -118,14 +121,19 @@ function Queue({ places, table, nowMs, revoke }: QueueProps) {
         </tr>
       </thead>
       <tbody>
-        {places.map((place) => (
+        {places.map((place, index) => (
           <tr key={place.lease.toString()}>
             <td>
               <Holder place={place} />
             </td>
             <td class="number">{number(place.token)}</td>
             <td class="number">
-              <TimeLeft time={table.book.lease(place.lease)?.time} nowMs={nowMs} />
+              <LeaseTimeLeft
+                table={table}
+                id={place.lease}
+                nowMs={nowMs}
+                isFollowed={index < FOLLOWED_MAX}
+              />
             </td>
             {isEditing.value && (
               <td class="number">

@@ -27,6 +27,8 @@ export class LockTable {
   #rest: bigint[] = [];
   #readCount = LEASES_AT_ONCE;
   #isTimerSet = false;
+  /** The leases whose time is being read. The list and a pane may show the same one. */
+  readonly #timing = new Set<bigint>();
 
   /** What was read. A component that uses it is drawn again when it changes. */
   get book(): LeaseBook {
@@ -94,6 +96,17 @@ export class LockTable {
     });
   }
 
+  /** Reads only the time of a lease again. After a failure, the earlier reading runs out. */
+  async readTime(etcd: Etcd, ID: bigint): Promise<void> {
+    if (this.#timing.has(ID)) return;
+    this.#timing.add(ID);
+    const readMs = Date.now();
+    const response = await etcd.call('/v3/lease/timetolive', { ID }).catch(() => null);
+    this.#timing.delete(ID);
+    if (response !== null && this.#book.lease(ID) !== null) this.#book.noteLease(response, readMs);
+    this.#show();
+  }
+
   /** Notes that the user has revoked a lease, which no watch reports if it had no keys. */
   revoked(id: bigint): void {
     this.#book.removeLease(id);
@@ -157,10 +170,11 @@ async function readLeases(
   ids: readonly bigint[],
 ): Promise<void> {
   for (const part of partsOf(ids, REQUESTS_AT_ONCE)) {
+    const readMs = Date.now();
     const read = part.map((ID) =>
       etcd.call('/v3/lease/timetolive', { ID, keys: true }, { signal }),
     );
-    for (const response of await Promise.all(read)) book.noteLease(response, Date.now());
+    for (const response of await Promise.all(read)) book.noteLease(response, readMs);
   }
   for (const keys of partsOf(book.unread, KEYS_AT_ONCE)) {
     const read = (keysOnly: boolean) => {

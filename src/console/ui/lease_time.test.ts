@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { duration, timeLeft } from './lease_time.tsx';
+import { duration, nextReadMs, timeLeft } from './lease_time.ts';
 
 describe('a duration', () => {
   it.each([
@@ -12,18 +12,23 @@ describe('a duration', () => {
   ])('of %d seconds is %s', (seconds, text) => expect(duration(seconds)).toBe(text));
 });
 
-describe('the time left', () => {
-  const time = { endsMs: 10_000, grantedSeconds: 60 };
+describe('a reading of a lease', () => {
+  const reading = (leftSeconds: number) => ({ readMs: 5_000, leftSeconds, grantedSeconds: 600 });
 
-  it('counts down to the end', () => {
-    expect([0, 9_500, 10_500].map((nowMs) => timeLeft(time, nowMs))).toEqual([
-      '10 s',
-      '1 s',
-      '0 s',
-    ]);
-  });
+  it.each([
+    [4_200, 'at least 9 s'],
+    [5_100, 'at least 8 s'],
+    [13_000, 'at least 1 s'],
+    [13_100, '…'],
+    [60_000, '…'],
+  ])('proves at %i ms: %s', (nowMs, text) => expect(timeLeft(reading(9), nowMs)).toBe(text));
 
-  it('is the TTL at most once the lease must have been renewed', () => {
-    expect(timeLeft(time, 13_000)).toBe('at most 60 s');
-  });
+  it.each([
+    [0, 1],
+    [9, 3],
+    [60, 20],
+    [600, 540],
+  ])('with %i s left is repeated after %i s', (leftSeconds, seconds) =>
+    expect(nextReadMs(reading(leftSeconds))).toBe(5_000 + 1_000 * seconds),
+  );
 });

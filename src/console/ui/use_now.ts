@@ -7,6 +7,8 @@ export function useNow(): number {
   const isUsed = client.value !== null;
   useEffect(() => {
     if (!isUsed) return undefined;
+    // The time has stood still while the page was hidden.
+    setNow(Date.now());
     const timer = setInterval(() => setNow(Date.now()), 1_000);
     return () => clearInterval(timer);
   }, [isUsed]);
