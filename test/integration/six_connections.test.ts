@@ -1,6 +1,8 @@
+import { transformSync } from 'esbuild';
 import { describe, expect, it } from 'vitest';
 import { Invocation } from '../../src/cli/conditions/invocation.ts';
 import type { Etcd } from '../../src/client/index.ts';
+import { codeOf } from '../manual/markdown.ts';
 import { founded, putsAndGets, run, STALL_MS } from '../support/testing/stalls.ts';
 
 describe('a request with six connections', () => {
@@ -129,6 +131,35 @@ describe('a request with six connections', () => {
       await etcd.put('key', 'last');
       expect(Date.now() - startMs).toBeLessThan(500);
     }));
+
+  it.each([
+    [10, 'asks'],
+    [0, 'does not ask'],
+  ])(
+    'does %i of ten jobs under the lock of Call it over HTTP if it %s for heartbeats',
+    (done, how) =>
+      // As on Cloudflare, a waiter that does not ask gets nothing until its result.
+      run({ variables: { EDGETCD_STREAM_PROBES: 'false' } }, async (slow) => {
+        await founded(slow);
+        const page = 'docs/guide/http.md';
+        const store = codeOf(page, '// store.ts').replace(/^export /gm, '');
+        const source = `async (fetch, console) => {
+        ${how === 'asks' ? store : store.replace('; heartbeats=true', '')}
+        const { call } = connect({ ETCD_URL: 'http://etcd', ETCD_PASSWORD: '' });
+        ${codeOf(page, "'lock/lock'")}
+      }`;
+        const job = new Function(`return ${transformSync(source, { loader: 'ts' }).code}`)();
+        const worker = new Invocation(null, 1, 6);
+        const fetch = (url: string, init: RequestInit) =>
+          worker.open(() => slow.site.binding.fetch(url, init));
+        const results: unknown[] = [];
+        const console = { log: (succeeded: unknown) => results.push(succeeded), warn() {} };
+        const jobs = Promise.allSettled(Array.from({ length: 10 }, () => job(fetch, console)));
+        await slow.sleep(15_000);
+        expect(results).toEqual(Array(done).fill(true));
+        await jobs;
+      }),
+  );
 
   it('does not limit the load of requests that share its client', () =>
     run({}, async (slow) => {

@@ -36,6 +36,13 @@ export function blocksOf(markdown: string): Block[] {
   });
 }
 
+/** The code of the first block of a page that contains this text. */
+export function codeOf(page: string, text: string): string {
+  const block = blocksOf(read(page)).find(({ code }) => code.includes(text));
+  if (block === undefined) throw new Error(`no block of ${page} contains ${text}`);
+  return block.code;
+}
+
 function directiveOf(comment: string): [Directive, string] {
   const [, name, text] = /^<!-- ([a-z ]+): (.+) -->$/.exec(comment) ?? [];
   const directive = DIRECTIVES.find((known) => known === name);
