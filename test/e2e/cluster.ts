@@ -197,8 +197,8 @@ export class Workshop {
   }
 
   /** Starts any other program. */
-  program(file: string, args: readonly string[]): StartedProgram {
-    return this.started(new StartedProgram(file, args));
+  program(file: string, args: readonly string[], env: Record<string, string> = {}): StartedProgram {
+    return this.started(new StartedProgram(file, args, env));
   }
 
   private started<T extends StartedProgram>(command: T): T {

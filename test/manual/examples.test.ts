@@ -3,6 +3,7 @@ import { freeFirstPort, Workshop } from '../e2e/cluster.ts';
 import { blocksOf, pagesIn, read } from './markdown.ts';
 import { atUrl, hasCluster, ROOT_PASSWORD } from './production.ts';
 import { isWorker, LANGUAGES, Reader, SHAPES } from './reader.ts';
+import { throughKillAndRestore } from './servers.ts';
 
 /** Runs the examples of the manual: see docs/internals/testing.md. */
 
@@ -102,6 +103,12 @@ describe(BY_URL, () => {
     });
   }
 });
+
+it(
+  'three servers with plain fetch have one leader through a kill and a restore',
+  { tags: ['nightly'], timeout: 120_000 },
+  () => throughKillAndRestore(reader, workshop),
+);
 
 it.each([
   ['sh', 'curl http://127.0.0.1:2379/v3/kv/put -d {}\ntrue'],

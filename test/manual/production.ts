@@ -77,8 +77,8 @@ function storeOf({ project, script, toml }: Store, vars: Record<string, string> 
 }
 
 /** Runs that deployment at a URL, for Workers that have only that URL and a password. */
-export async function atUrl(site: Store) {
-  const store = storeOf(site);
+export async function atUrl(site: Store, vars: Record<string, string> = {}) {
+  const store = storeOf(site, vars);
   const miniflare = launchMiniflare(store);
   const { origin: url } = await miniflare.ready;
   const run = async (source: string, password: string): Promise<string> => {
