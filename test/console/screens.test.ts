@@ -135,7 +135,7 @@ describe('each screen does its work', () => {
     await next.release();
   });
 
-  it('Locks and Keys: read a short lease again, but no long one and none while hidden', async () => {
+  it('Locks and Keys: read only a short, visible lease again', { tags: ['nightly'] }, async () => {
     const { etcd } = site;
     const call = (TTL: number) => etcd.call('/v3/lease/grant', { TTL });
     const [{ ID: short }, { ID: long }] = await Promise.all([call(60), call(3_600)]);
