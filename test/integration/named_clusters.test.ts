@@ -222,6 +222,23 @@ it('a copy has the users of its source, also those that were added later', async
   await expectStatus(await read('b', { authorization }), 403);
 });
 
+it('options and the revision of a copy are whole numbers in any form', async () => {
+  const gateway = open().openGateway();
+  const send = (method: string, path: string, body: string) =>
+    gateway.fetch(`/clusters/${path}`, { method, body });
+  await expectStatus(await send('PUT', 'old', '{"members":1.00000000000000000001}'), 400);
+  const options = '{"members":1.0,"limits":{"watchers":5e1}}';
+  await expectStatus(await send('PUT', 'old', options), 201, /"watchers":50/);
+  const copy = (to: string, revision: string) =>
+    send('POST', 'old/copy', `{"to":"${to}","revision":${revision}}`);
+  for (const revision of ['1.5', '1.00000000000000000001', '0', '1e999999', '[1]', '""']) {
+    await expectStatus(await copy('new', revision), 400, /the body must be/);
+  }
+  for (const [i, revision] of ['1.0', '"10e-1"', 'null'].entries()) {
+    await expectStatus(await copy(`new${i}`, revision), 201);
+  }
+});
+
 it('a copy has no limit of the template that its source lacks', async () => {
   const EDGETCD_CLUSTER_TEMPLATE = '{"limits":{"bytes":100000,"watchers":5}}';
   const gateway = open({ EDGETCD_CLUSTER_TEMPLATE }).openGateway();

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { traitsOf } from './body_traits.ts';
+import { namesLease, traitsOf } from './body_traits.ts';
 
 const found = (body: string) =>
   Object.entries(traitsOf(body)).flatMap(([trait, has]) => (has ? [trait] : []));
@@ -27,4 +27,10 @@ it('takes no value for a field', () => {
       expect(found(body)).toEqual(['hasText']);
     }),
   );
+});
+
+it('finds the lease of a waiter as the member reads it', () => {
+  const names = (lease: string) => namesLease(`{"name":"YQ==","value":"Yg==","lease":${lease}}`);
+  expect(['7', '"7"', '7.0', '"7.0"', '"7e3"'].filter((lease) => !names(lease))).toEqual([]);
+  expect(['0', '"0.0"', 'null', '1.5', '"0x7"', 'true', '{'].filter(names)).toEqual([]);
 });

@@ -1,3 +1,5 @@
+import type { LockRequest } from '../../shared/api/gen/lock_pb.ts';
+import { decodeJson } from '../../shared/api/json/json.ts';
 import { skipBlanks } from '../../shared/api/json/scan.ts';
 
 /**
@@ -56,10 +58,10 @@ export function traitsOf(body: string): BodyTraits {
   return traits;
 }
 
-/** Of a waiter at a lock. */
+/** Of a waiter at a lock. A campaign has the same field. */
 export function namesLease(body: string): boolean {
   try {
-    return BigInt(JSON.parse(body).lease) !== 0n;
+    return (decodeJson({ typeName: 'v3lockpb.LockRequest' }, body) as LockRequest).lease !== 0n;
   } catch {
     return false;
   }

@@ -2,6 +2,7 @@ import { limits as most } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
 import { Code, EtcdError } from '../errors/error.ts';
 import { JsonField } from '../json/field.ts';
+import { wholeNumberOf } from '../json/integer.ts';
 import { JURISDICTIONS, type Jurisdiction } from '../placement/jurisdiction.ts';
 import { isLocation, LOCATIONS } from '../placement/location.ts';
 import { type AuthPlan, planAuth, readRoles, readUsers, type UserOptions } from './auth_options.ts';
@@ -43,7 +44,7 @@ export interface ClusterPlan {
 }
 
 const OPTIONS = ['members', 'locations', 'jurisdiction', 'limits', 'roles', 'users'];
-const MEMBER_COUNTS: readonly unknown[] = [1, 3, 5, 7];
+const MEMBER_COUNTS: readonly number[] = [1, 3, 5, 7];
 
 /** The limits by their names in JSON, with the largest value of each. */
 const LIMITS: ReadonlyMap<string, readonly [keyof ClusterLimits, number]> = new Map([
@@ -150,9 +151,9 @@ function readMembers(fields: ReadonlyMap<string, JsonField>): readonly FoundingM
 }
 
 function readCount(field: JsonField): readonly FoundingMember[] {
-  const { value } = field;
-  if (!MEMBER_COUNTS.includes(value)) throw field.mismatch('1, 3, 5 or 7');
-  return membersAt(Array.from({ length: Number(value) }, () => null));
+  const length = Number(wholeNumberOf(field.text));
+  if (!MEMBER_COUNTS.includes(length)) throw field.mismatch('1, 3, 5 or 7');
+  return membersAt(Array.from({ length }, () => null));
 }
 
 function membersAt(locations: readonly FoundingMember['location'][]): readonly FoundingMember[] {
@@ -178,10 +179,8 @@ function readLimits(field: JsonField): LimitChanges {
 }
 
 function readLimit(field: JsonField, largest: number): number | null {
-  const { value } = field;
-  if (value === null) return null;
-  if (Number.isInteger(value) && Number(value) >= 1 && Number(value) <= largest) {
-    return Number(value);
-  }
+  if (field.value === null) return null;
+  const value = wholeNumberOf(field.text);
+  if (value !== null && value >= 1 && value <= largest) return Number(value);
   throw field.mismatch(`a whole number from 1 to ${largest}, or null for no limit`);
 }

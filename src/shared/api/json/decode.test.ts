@@ -1,4 +1,5 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
+import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
@@ -131,7 +132,7 @@ describe('syntax errors', () => {
 });
 
 describe('integers', () => {
-  test.each([
+  test.each<readonly [string, bigint | null]>([
     ['5', 5n],
     ['"5"', 5n],
     ['" 5"', 5n],
@@ -147,16 +148,51 @@ describe('integers', () => {
     ['"true"', null],
     ['"\\"5\\""', null],
     ['"5 5"', null],
+    ...['15.0', '"15.000"', '1.5e1', '1.5E+1', '150e-1', '0.015e3', '" 15e0"'].map(
+      (json) => [json, 15n] as const,
+    ),
+    ['-1.5e1', -15n],
+    ['-0.0', 0n],
+    ['0e999999', 0n],
+    ['9007199254740993.0', 9007199254740993n],
+    ['9.223372036854775807e18', 9223372036854775807n],
+    ['-92233720368547758080e-1', -9223372036854775808n],
+    [`1${'0'.repeat(30)}e-30`, 1n],
+    ...['1.5', '1e-1', '15.0000000000000000001', '9.223372036854775808e18', '1e19', '"1."']
+      .concat('"01.0"', '1e999999', '1e-999999', `1e${'9'.repeat(400)}`)
+      .map((json) => [json, null] as const),
   ])('%s', (json, expected) => {
     const decode = () => decodeJson(RangeRequestSchema, `{"limit":${json}}`).limit;
     if (expected === null) expect(decode).toThrow();
     else expect(decode()).toBe(expected);
   });
 
-  test('rejects a sign in unsigned integers', () => {
+  test('are exact wherever the point is', () => {
+    const property = fc.property(fc.bigInt(1n, 2n ** 64n - 1n), fc.nat(25), (id, zeros) => {
+      const digits = `${id}${'0'.repeat(zeros)}`;
+      for (const number of [`0.${digits}e${`${id}`.length}`, `${digits}.0E-${zeros}`]) {
+        expect(decodeJson(MemberRemoveRequestSchema, `{"ID":${number}}`).ID).toBe(id);
+      }
+    });
+    fc.assert(property);
+  });
+
+  test('with a million digits take one pass', () => {
+    const zeros = '0'.repeat(1_000_000);
+    const limit = (json: string) => decodeJson(RangeRequestSchema, `{"limit":${json}}`).limit;
+    expect(limit(`1.${zeros}`)).toBe(1n);
+    expect(() => limit(`1${zeros}1`)).toThrow('cannot unmarshal');
+  });
+
+  test('in enums and lists of bytes have the same forms', () => {
+    const request = decodeJson(RangeRequestSchema, '{"key":[97.0,9.8e1],"sort_order":2.0}');
+    expect(request).toMatchObject({ key: Uint8Array.of(97, 98), sortOrder: 2 });
+  });
+
+  test('rejects negative unsigned integers', () => {
     const id = (json: string) => decodeJson(MemberRemoveRequestSchema, `{"ID":${json}}`).ID;
     expect(id('18446744073709551615')).toBe(18446744073709551615n);
-    expect(() => id('-0')).toThrow('json: cannot unmarshal number -0 into Go value of type uint64');
+    expect(id('-0')).toBe(0n);
     expect(() => id('"-1"')).toThrow(
       'json: cannot unmarshal number -1 into Go value of type uint64',
     );

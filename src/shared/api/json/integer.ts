@@ -11,26 +11,41 @@ const RANGES: Readonly<Record<IntegerKind, readonly [min: bigint, max: bigint]>>
   uint8: [0n, 255n],
 };
 
-const PLAIN = /^-?(?:0|[1-9][0-9]*)$/;
+const NUMBER = /^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
 
-/** Longer integers are out of range for every type, because JSON has no leading zeros. */
+/** Longer integers are out of range for every type. */
 const DIGITS_MAX = 20;
 
 /**
  * Parses an integer from the text of a JSON value or from the content of a string.
  * @param goType the name for error texts
- * @throws EtcdError with Go's text; also for 1.0 and 1e2, which Go treats as floating-point numbers
+ * @throws EtcdError with Go's text
  */
 export function integerOf(raw: string, kind: IntegerKind, goType: string): bigint {
-  const number = PLAIN.test(raw) ? raw : numberIn(raw, goType);
+  const number = NUMBER.test(raw) ? raw : numberIn(raw, goType);
   if (number === null) return 0n;
-  const value = parseInteger(number);
+  const value = wholeNumberOf(number);
   const [min, max] = RANGES[kind];
-  // Go's parser for unsigned numbers accepts no sign, not even in -0.
-  if (value === null || value < min || value > max || (min === 0n && number[0] === '-')) {
-    throw mismatch(`number ${number}`, goType);
-  }
+  if (value === null || value < min || value > max) throw mismatch(`number ${number}`, goType);
   return value;
+}
+
+/**
+ * The exact value of a JSON number in any form, such as `15`, `15.0` or `1.5e1`, as in etcd 3.6.
+ * Null for a fraction, for more digits than 64 bits need, and for any other text.
+ */
+export function wholeNumberOf(text: string): bigint | null {
+  const [, sign, whole, fraction = '', exponent = '0'] = NUMBER.exec(text) ?? [];
+  if (whole === undefined) return null;
+  const digits = whole + fraction;
+  const first = digits.search(/[1-9]/);
+  if (first < 0) return 0n;
+  // A regular expression for zeros at the end would take quadratic time.
+  let end = digits.length;
+  while (digits[end - 1] === '0') end--;
+  const point = whole.length + Number(exponent);
+  if (point < end || point - first > DIGITS_MAX) return null;
+  return BigInt(sign + digits.slice(first, end).padEnd(point - first, '0'));
 }
 
 /** Returns the JSON text if all of it is a number; null for `null`. */
@@ -43,9 +58,4 @@ function numberIn(raw: string, goType: string): string | null {
   const what = kindOf(raw, start);
   if (what !== 'number') throw mismatch(what, goType);
   return raw.slice(start, end);
-}
-
-function parseInteger(digits: string): bigint | null {
-  const isInteger = digits.length <= DIGITS_MAX && PLAIN.test(digits);
-  return isInteger ? BigInt(digits) : null;
 }

@@ -48,10 +48,7 @@ const RECORDED = [
   ['{"key":"YQ==","keys_only":1}', 'json: cannot unmarshal number into Go value of type bool'],
   ['{"key":"YQ==","keys_only":"true"}', 'json: cannot unmarshal string into Go value of type bool'],
   // Numbers that are not an int64.
-  ['{"key":"YQ==","limit":1.0}', 'json: cannot unmarshal number 1.0 into Go value of type int64'],
   ['{"key":"YQ==","limit":1.5}', 'json: cannot unmarshal number 1.5 into Go value of type int64'],
-  ['{"key":"YQ==","limit":1e2}', 'json: cannot unmarshal number 1e2 into Go value of type int64'],
-  ['{"key":"YQ==","limit":"1e2"}', 'json: cannot unmarshal number 1e2 into Go value of type int64'],
   [
     '{"key":"YQ==","limit":9223372036854775808}',
     'json: cannot unmarshal number 9223372036854775808 into Go value of type int64',
