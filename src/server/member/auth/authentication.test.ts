@@ -37,7 +37,22 @@ async function setUp({ iterations = 1_000, signed, rootPassword }: SetUp = {}) {
   const add = async (name: string, password: string, noPassword = false) =>
     state.give(commands.addUser(name, await passwords.hash(password), noPassword));
   const logIn = (name: string, password: string) => login.logIn(name, password, CONTEXT);
-  return { state, node, environment, authentication, concurrentWrites, add, logIn, passwords };
+  return {
+    state,
+    node,
+    environment,
+    authentication,
+    concurrentWrites,
+    add,
+    login,
+    logIn,
+    passwords,
+  };
+}
+
+function openSigned(): Promise<SignedTokens> {
+  const jwt = { kind: 'jwt', algorithm: 'HS256', publicKey: null, ttlMs: 60_000 } as const;
+  return SignedTokens.open({ ...jwt, privateKey: 'a secret of thirty-two characters' });
 }
 
 describe('a login', () => {
@@ -104,6 +119,27 @@ describe('a login', () => {
     }
   });
 
+  it('takes as many hashes for a wrong name as for a wrong password', async () => {
+    const { state, add, logIn } = await setUp();
+    await add('ann', 'secret');
+    state.enable({});
+    using hashes = vi.spyOn(crypto.subtle, 'deriveBits');
+    const counts: number[] = [];
+    for (const name of ['ann', 'ann', 'nobody', 'nobody', 'other']) {
+      await expect(logIn(name, 'wrong')).rejects.toThrow(messageOf('authFailed'));
+      counts.push(hashes.mock.calls.length);
+    }
+    expect(counts).toEqual([1, 1, 2, 2, 3]);
+  });
+
+  it("gives the queue of hashes its caller's deadline", async () => {
+    const { state, login, passwords } = await setUp();
+    state.enable({});
+    const matches = vi.spyOn(passwords, 'matches');
+    await expect(login.logIn('ann', 'x', { ...CONTEXT, timeoutMs: 300 })).rejects.toThrow();
+    expect(matches.mock.lastCall?.[2]?.timeoutMs).toBe(300);
+  });
+
   it('fails if authentication is off or the user has no password', async () => {
     const { state, add, logIn } = await setUp();
     await add('ann', 'secret', true);
@@ -135,12 +171,14 @@ describe('a login', () => {
     expect(state.machine.tokens.isEmpty).toBe(true);
   });
 
-  it('upgrades a hash with too few iterations', async () => {
-    const { state, node, logIn, passwords } = await setUp({ iterations: 2_000 });
+  it.each([false, true])('upgrades a hash with too few iterations; signed: %s', async (signs) => {
+    const signed = signs && { signed: await openSigned() };
+    const { state, node, logIn, passwords } = await setUp({ iterations: 2_000, ...signed });
     state.give(commands.addUser('ann', await new Passwords(1_000).hash('secret')));
     state.enable({});
     const { revision } = state.machine.auth;
-    for (let i = 0; i < 2; i++) await logIn('ann', 'secret');
+    await Promise.all([logIn('ann', 'secret'), logIn('ann', 'secret')]);
+    await logIn('ann', 'secret');
     const upgrades = node.proposed.flatMap(({ request }) =>
       request.case === 'authLogin' && request.value.upgradedHash ? [request.value] : [],
     );
@@ -151,9 +189,7 @@ describe('a login', () => {
   });
 
   it('returns a signed token if configured', async () => {
-    const secret = 'a secret of thirty-two characters';
-    const jwt = { kind: 'jwt', algorithm: 'HS256', publicKey: null, ttlMs: 60_000 } as const;
-    const signed = await SignedTokens.open({ ...jwt, privateKey: secret });
+    const signed = await openSigned();
     const { state, node, add, logIn } = await setUp({ signed });
     await add('ann', 'secret');
     state.enable({});
