@@ -18,6 +18,7 @@ import { saveSurvivor } from '../../src/cli/snapshot/save_snapshot.ts';
 import { StoredSnapshot } from '../../src/cli/snapshot/stored_snapshot.ts';
 import { ClientSession } from '../../src/client/transport/client_session.ts';
 import { socketOpenerOf } from '../../src/client/transport/socket.ts';
+import { methodNumber } from '../../src/shared/api/session/methods.ts';
 import { limits } from '../../src/shared/config.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
@@ -43,10 +44,12 @@ import { run } from '../support/testing/stalls.ts';
 
 const PUT = '/v3/kv/put';
 const RANGE = '/v3/kv/range';
+const LOGIN = '/v3/auth/authenticate';
 const MEMBERS = ['m1', 'm2', 'm3'];
 const ROOM = '/clusters/room';
 const NEWER = basic('ann', 'newer');
 const INVALID = 'etcdserver: invalid auth token';
+const FAILED = 'etcdserver: authentication failed';
 const JWTS = { ETCD_AUTH_TOKEN: 'jwt,sign-method=HS256,priv-key=$K', K: 'k'.repeat(32) };
 /** The cluster sleeps after this time, and the platform has evicted its objects. */
 const REST_MS = 120_000;
@@ -105,8 +108,16 @@ async function changePassword(site: Site, password = 'newer', at = {}): Promise<
   expect(await statusOf(site, '/v3/auth/user/changepw', ROOT, change, at)).toBe(200);
 }
 
-/** @returns the socket, and a put that follows a hello with this token */
-async function openSession(site: Site, token: string, cluster = '', hello = token) {
+/** @returns the token, or the error */
+async function logIn(site: Site, password: string, at: string): Promise<string> {
+  const body = { name: 'ann', password };
+  const response = await post(site, LOGIN, '', body, { 'x-etcd-endpoint': at });
+  const { token, message } = (await response.json()) as { token?: string; message: string };
+  return token ?? message;
+}
+
+/** @returns the socket, and operations that follow a hello with this token */
+async function openSession(site: Site, token: string, cluster = '', hello: string | null = token) {
   const url = `http://etcd${cluster}/v3/session`;
   const fetch: Site['binding']['fetch'] = (to, init) =>
     site.binding.fetch(to, { ...init, headers: { upgrade: 'websocket', authorization: token } });
@@ -122,7 +133,12 @@ async function openSession(site: Site, token: string, cluster = '', hello = toke
         fail: ({ message }) => resolve(message),
       });
     });
-  return { socket, put };
+  const watch = () => {
+    const creation = Uint8Array.of(10, request.length, ...request);
+    const to = { isStream: true, answered() {}, lost() {} };
+    session.begin(methodNumber('/v3/watch'), creation, 0, to);
+  };
+  return { socket, put, watch };
 }
 
 async function openSocket(site: Site, path: string, authorization: string) {
@@ -167,10 +183,23 @@ describe.each([
       expect(await atEach(site, RANGE, ANN)).toEqual([200, 200, 200]);
       expect(await atEach(site, RANGE, NEWER)).toEqual([401, 401, 401]);
       await statusOf(site, `/v3/auth/user/${method}`, ROOT, { name: 'ann', ...fields });
+      for (const at of MEMBERS) expect(await logIn(site, ANN_PASSWORD, at)).toMatch(FAILED);
       expect(await atEach(site, PUT, ANN)).toEqual([401, 401, 401]);
       expect(await atEach(site, PUT, NEWER)).toEqual([newer, newer, newer]);
     }),
   );
+
+  it('1,000 logins at once take one hash at each member, and all of their tokens work', () =>
+    secured(variables, async (site) => {
+      hashes.mockClear();
+      const tokens = await Promise.all(
+        Array.from({ length: 1_000 }, (_, i) => logIn(site, ANN_PASSWORD, `m${(i % 3) + 1}`)),
+      );
+      expect(await atEach(site, RANGE, ANN)).toEqual([200, 200, 200]);
+      expect(hashes).toHaveBeenCalledTimes(MEMBERS.length);
+      const gets = [...new Set(tokens)].map((token) => statusOf(site, RANGE, token));
+      expect(new Set(await Promise.all(gets))).toEqual(new Set([200]));
+    }));
 
   it('a get leaves the cluster asleep, and writes no row', () =>
     secured(variables, async (site, slow) => {
@@ -233,19 +262,24 @@ it.each([PUT, RANGE])('a follower that lags judges %s by the latest password', (
   }),
 );
 
-describe('100 wrong passwords a second', () => {
+describe.each([
+  ['in a header', 401, (password: string) => [RANGE, basic('ann', password), KEY] as const],
+  ['in a login', 400, (password: string) => [LOGIN, '', { name: 'ann', password }] as const],
+])('100 wrong passwords a second %s', (_, refusal, callOf) => {
   async function flood(slow: SlowSite, passwordOf: (i: number) => string): Promise<number> {
-    const call = (token: string) =>
-      statusOf(slow.site, RANGE, token, KEY, { 'x-etcd-endpoint': 'm1' });
-    await call(ANN);
+    const call = (password: string) => {
+      const [path, token, body] = callOf(password);
+      return statusOf(slow.site, path, token, body, { 'x-etcd-endpoint': 'm1' });
+    };
+    await call(ANN_PASSWORD);
     hashes.mockClear();
     const [wrong, right] = [[], []] as [Promise<number>[], Promise<number>[]];
     for (let i = 0; i < 200; i++) {
-      wrong.push(call(basic('ann', passwordOf(i))));
-      if (i % 20 === 0) right.push(call(ANN));
+      wrong.push(call(passwordOf(i)));
+      if (i % 20 === 0) right.push(call(ANN_PASSWORD));
       await slow.sleep(10);
     }
-    expect(new Set(await Promise.all(wrong))).toEqual(new Set([401]));
+    expect(new Set(await Promise.all(wrong))).toEqual(new Set([refusal]));
     expect(new Set(await Promise.all(right))).toEqual(new Set([200]));
     return hashes.mock.calls.length;
   }
@@ -330,17 +364,61 @@ describe.each([
       expect(await put()).toMatch(INVALID);
     }),
   );
+
+  it('the calls of a session pass after the same password was set again', () =>
+    secured(variables, async (site, slow) => {
+      await statusOf(site, cluster + PUT, ANN);
+      const { put, watch } = await openSession(site, ANN, cluster);
+      watch();
+      await slow.sleep(REST_MS);
+      await changePassword(site, ANN_PASSWORD);
+      await slow.sleep(limits.clusterAccessMs);
+      expect(await Promise.all([put(), put(), put()])).toEqual(['done', 'done', 'done']);
+    }));
 });
 
-it('a session closes if it has lost a password that may have become right', () =>
+describe('a session with a password that becomes right after a hibernation', () => {
+  const asRoot = (site: Site, path: string) => statusOf(site, `/v3/auth/${path}`, ROOT, {});
+
+  it('serves the next calls', () =>
+    secured({}, async (site, slow) => {
+      const { put } = await openSession(site, NEWER);
+      expect(await put()).toMatch(INVALID);
+      await slow.sleep(REST_MS);
+      await changePassword(site);
+      expect(await Promise.all([put(), put(), put()])).toEqual(['done', 'done', 'done']);
+    }));
+
+  it('serves them when authentication is enabled', () =>
+    secured({ ALLOW_NONE_AUTHENTICATION: 'yes' }, async (site, slow) => {
+      expect(await asRoot(site, 'disable')).toBe(200);
+      const { put } = await openSession(site, ANN);
+      expect(await put()).toBe('done');
+      await slow.sleep(REST_MS);
+      expect(await asRoot(site, 'enable')).toBe(200);
+      expect(await Promise.all([put(), put(), put()])).toEqual(['done', 'done', 'done']);
+    }));
+
+  it('closes if its client does not send the password again', () =>
+    secured({}, async (site, slow) => {
+      const { socket, put } = await openSession(site, NEWER, '', null);
+      await slow.sleep(REST_MS);
+      await changePassword(site);
+      expect(socket.readyState).toBe(WebSocket.OPEN);
+      expect(await put()).toMatch(INVALID);
+      await slow.sleep(1_000);
+      expect(socket.readyState).toBe(WebSocket.CLOSED);
+    }));
+});
+
+it('a session with a password keeps 60 watches of different instances in its attachment', () =>
   secured({}, async (site, slow) => {
-    const { socket, put } = await openSession(site, NEWER);
+    const { watch, put } = await openSession(site, ANN);
+    for (let i = 0; i < 60; i++) watch();
     await slow.sleep(REST_MS);
-    await changePassword(site);
-    expect(socket.readyState).toBe(WebSocket.OPEN);
-    expect(await put()).toMatch(INVALID);
-    await slow.sleep(1_000);
-    expect(socket.readyState).toBe(WebSocket.CLOSED);
+    watch();
+    await slow.sleep(REST_MS);
+    expect(await put()).toBe('done');
   }));
 
 it('what a socket keeps of its password is no credential for a client', () =>
@@ -379,6 +457,7 @@ it('a restore brings the password of its backup back, and ends later ones', asyn
   await restoreDeployment(client, backup, 0, { line: () => {} });
   expect(await statuses(ANN)).toEqual([200, 200, 200]);
   expect(await statuses(NEWER)).toEqual([401, 401, 401]);
+  expect(await site.hurry(logIn(site, 'newer', 'm1'))).toMatch(FAILED);
   // This password has the revision that the session's had. The named cluster was not restored.
   await site.hurry(changePassword(site, 'newest'));
   await site.clock.advance(REST_MS);

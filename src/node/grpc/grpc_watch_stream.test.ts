@@ -174,6 +174,25 @@ describe('current watches', () => {
     expect(c?.received).toEqual(['-1@5 created canceled ended']);
   });
 
+  it('take a stream of their own if the shared one refuses their password', () => {
+    const context = { ...NOBODY, token: 'Basic YTpi' };
+    const [a, b] = [connect(context), connect(context)];
+    a.watch('k');
+    const shared = upstream.call(0);
+    shared.answer(5, { watchId: 1n, created: true });
+    // The owner has set the same password again.
+    const refusal = { watchId: -1n, created: true, canceled: true, cancelReason: 'invalid' };
+    b.watch('k');
+    shared.answer(6, refusal);
+    upstream.call(1).answer(6, { watchId: 0n, created: true });
+    expect(b.received).toEqual(['0@6 created']);
+    // A password that is wrong gets the refusal of its own stream.
+    b.watch('other');
+    shared.answer(7, refusal);
+    upstream.call(1).answer(7, refusal);
+    expect(b.received).toEqual(['0@6 created', expect.stringContaining('canceled')]);
+  });
+
   it('take another upstream stream when one is full', () => {
     const [a, b] = [connect(), connect()];
     for (let i = 0; i <= limits.watchesPerStreamMax; i++) a.watch(`k${i}`);

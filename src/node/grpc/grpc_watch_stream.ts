@@ -1,4 +1,5 @@
 import { create, toBinary } from '@bufbuild/protobuf';
+import { isPassword } from '../../shared/api/auth/password.ts';
 import type { CallContext } from '../../shared/api/call.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
 import {
@@ -158,7 +159,10 @@ export class WatchStream {
       this.#createOwn(creation, request);
     }, grpcProxyLimits.joinMs);
     const subscription: Subscription = { broadcast, header: undefined, leave: () => undefined };
-    const leave = broadcast.follow(request, this.#subscriber(creation, subscription, joinTimeout));
+    const leave = broadcast.follow(
+      request,
+      this.#subscriber(creation, request, subscription, joinTimeout),
+    );
     subscription.leave = () => {
       clearTimeout(joinTimeout);
       leave();
@@ -166,7 +170,12 @@ export class WatchStream {
     this.#subscriptions.set(creation.watchId, subscription);
   }
 
-  #subscriber(creation: Creation, subscription: Subscription, timer: NodeJS.Timeout): Subscriber {
+  #subscriber(
+    creation: Creation,
+    request: WatchCreateRequest,
+    subscription: Subscription,
+    timer: NodeJS.Timeout,
+  ): Subscriber {
     const { watchId } = creation;
     return {
       created: (header) => {
@@ -188,6 +197,9 @@ export class WatchStream {
         this.#unsubscribe(watchId);
         const fields = { header, compactRevision, cancelReason };
         if (creation.isAnswered) this.#send({ ...fields, watchId, canceled: true });
+        // The cluster checked the password when the shared stream opened, perhaps long ago.
+        // The password may be right by now, or the owner may have set the same one again.
+        else if (isPassword(this.#context.token)) this.#createOwn(creation, request);
         else this.#reject(creation, fields);
         this.#advance();
       },

@@ -20,14 +20,18 @@ export class SavedContexts {
     if (known !== undefined) return known;
     const unverified = withoutPassword(context);
     this.#saved.set(context, unverified);
-    const verify = async () =>
-      dispatcher.member.authentication.access.authenticate('later', context);
     const keep = (verified: CallContext) => {
       this.#saved.set(context, withoutPassword(verified));
+    };
+    const verify = async () => {
+      const verified = dispatcher.member.authentication.access.authenticate('later', context);
+      // Each frame may bring the password again, and a second save would keep the member awake.
+      if (!(verified instanceof Promise)) return keep(verified);
+      keep(await verified);
       changed();
     };
     // The client's own requests get the error. The next save tries again.
-    inBackground(verify().then(keep, () => void this.#saved.delete(context)));
-    return unverified;
+    inBackground(verify().catch(() => void this.#saved.delete(context)));
+    return this.#saved.get(context) ?? unverified;
   }
 }

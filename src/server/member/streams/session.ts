@@ -1,3 +1,4 @@
+import { isPassword } from '../../../shared/api/auth/password.ts';
 import type { CallContext } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { type Provenance, STALENESS_MS_MAX } from '../../../shared/api/freshness.ts';
@@ -202,7 +203,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
       return this.#close(CloseCode.noHello, 'a session begins with a hello');
     }
     for (const { hello, operations } of sections) {
-      if (hello !== null) this.#greet(hello, service);
+      if (hello !== null) this.#greet(hello, operations.length > 0, service);
       for (const operation of operations) {
         if (this.#over) return;
         if (operation.method === 0) this.#continue(operation);
@@ -211,9 +212,14 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     }
   }
 
-  #greet(hello: Hello, { dispatcher: { member }, sessions }: SocketService): void {
+  #greet(hello: Hello, hasOperations: boolean, service: SocketService): void {
     const { version, token, requireLeader, takesPieces = false } = hello;
-    if (this.#greeted && this.#opener.mayMove) member.quorumCheck?.checkAsleep();
+    const { member } = service.dispatcher;
+    const { sessions } = service;
+    // Clients repeat a password in each frame, which must cost no frame or check of its own.
+    const isRepeated = this.#greeted && hasOperations && isPassword(token);
+    const mayWait = isRepeated && this.#writer.length === 0;
+    if (this.#greeted && this.#opener.mayMove && !isRepeated) member.quorumCheck?.checkAsleep();
     this.#greeted = true;
     this.#takesPieces = takesPieces;
     const opener = { ...this.#opener, requireLeader };
@@ -228,7 +234,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
       replicaReconnectMs,
       watchReconnectMs,
     });
-    this.#flushSoon();
+    if (!mayWait) this.#flushSoon();
   }
 
   #begin(operation: Operation, service: SocketService): void {
@@ -310,7 +316,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
 
   /**
    * The password may be right although its receipt is refused, for example if the user was added
-   * after the hello. A client that knows only its password would keep this session for ever.
+   * after the hello. A client that sends its password only once would keep this session for ever.
    */
   #closeWithoutPassword(error: EtcdError): void {
     if (hasLostPassword(this.#context) && EtcdError.is(error, 'invalidAuthToken')) this.stop();
@@ -467,8 +473,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     for (const [id, { stream, path }] of this.#operations) {
       const saved = stream?.save() ?? null;
       if (stream === null || saved === null) return null;
-      const { context } = stream;
-      streams.push({ id, path, saved, ...(!isAlike(context, this.#context) && { context }) });
+      streams.push({ id, path, saved, context: stream.context });
     }
     const hello = { context: this.#context, takesPieces: this.#takesPieces };
     return { ...hello, sentBytes: this.#sentBytes, takenBytes: this.#takenBytes, streams };
@@ -501,7 +506,7 @@ export function contextsOf({ path, context, session }: Attachment): CallContext[
   return [context, ...streams.flatMap((stream) => stream.context ?? [])];
 }
 
-/** The attachment with each of its contexts converted. */
+/** The attachment with its contexts converted, and without those that repeat the session's. */
 export function withContexts(
   attachment: Attachment,
   convert: (context: CallContext) => CallContext,
@@ -510,8 +515,13 @@ export function withContexts(
     holder.context ? { ...holder, context: convert(holder.context) } : holder;
   const saved = attachment.path === SESSION_PATH && (attachment.session as SavedSession | null);
   if (!saved) return converted(attachment);
-  const session = { ...converted(saved), streams: saved.streams.map(converted) };
-  return { ...converted(attachment), session };
+  const session = converted(saved);
+  // Only now can a stream of an earlier instance be compared: it has a receipt for its password.
+  const streams = saved.streams.map(converted).map(({ context, ...stream }) => {
+    const isOwn = context && !(session.context && isAlike(context, session.context));
+    return isOwn ? { ...stream, context } : stream;
+  });
+  return { ...converted(attachment), session: { ...session, streams } };
 }
 
 /**
