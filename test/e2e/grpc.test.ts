@@ -2,14 +2,16 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { fromBinary, fromJson, toBinary } from '@bufbuild/protobuf';
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import { Etcd3, type IKeyValue, type Watcher } from 'etcd3';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { freePort } from '../../src/node/supervisor/ports.ts';
 import { Counter } from '../../src/shared/api/gen/counter_pb.ts';
+import { grpcProxyLimits } from '../../src/shared/config/node/bridge.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { isInstalled } from '../support/node/installed.ts';
 import { program } from '../support/node/program.ts';
@@ -217,6 +219,8 @@ describe('the npm client etcd3', () => {
     try {
       await root.put('pub/1').value('1');
       expect(await bob.get('pub/1').string()).toBe('1');
+      const login = { name: 'bob', password: 'secret' };
+      await Promise.all(Array.from({ length: 1_000 }, () => client.auth.authenticate(login)));
       await expect(bob.put('pub/1').value('2')).rejects.toThrow('permission denied');
     } finally {
       await root.auth.authDisable();
@@ -273,6 +277,31 @@ describe('a watch loses and repeats no event', () => {
     for (const each of events) checkAll(each, 'm/', total);
     await Promise.all(watchers.map((watcher) => watcher.cancel()));
   }, 120_000);
+
+  it('when the bridge ends the stream of a slow client', {
+    tags: ['nightly'],
+    timeout: 120_000,
+  }, async () => {
+    const slow = new Etcd3({ hosts: must(cluster.endpoints[0], 'an endpoint') });
+    onTestFinished(() => slow.close());
+    const watchers = await Promise.all(
+      Array.from({ length: 10 }, () => slow.watch().prefix('s/').create()),
+    );
+    const events = watchers.map(note);
+    const ended = once(must(watchers[0], 'a watcher'), 'disconnected');
+    // The client has no public way to read slowly.
+    const { stream } = Reflect.get(slow, 'watchManager') as { stream: Readable };
+    stream.pause();
+    const value = Buffer.alloc(400_000);
+    const total = Math.ceil((1.5 * grpcProxyLimits.bufferBytesMax) / value.length / events.length);
+    for (let i = 0; i < total; i++)
+      await client.put(`s/${String(i).padStart(6, '0')}`).value(value);
+    stream.resume();
+    expect(String(await ended)).toContain('reads more slowly than its responses arrive');
+    await eventually('all events', 60_000, () => events.every(({ length }) => length >= total));
+    for (const each of events) checkAll(each, 's/', total);
+    await client.delete().prefix('s/');
+  });
 
   it('while the gRPC proxy is killed and restarted', {
     tags: ['nightly'],

@@ -48,7 +48,7 @@ export class GrpcClientStream implements ClientStream {
       if (this.#pending.bytes < grpcProxyLimits.highWaterBytes / 2) this.#callDrained();
     });
     if (!this.#pending.isExceeded) return;
-    const error = EtcdError.of('slowClient');
+    const error = EtcdError.of('streamBacklog');
     this.#call.abort(error);
     this.#finish(error);
   }

@@ -273,7 +273,7 @@ describe('a stream with a slow client', () => {
     stream.resume();
     expect(await ended).toMatchObject({
       code: Code.unavailable,
-      details: 'edgetcd: the client does not read what it asked for',
+      details: expect.stringContaining('the client reads more slowly than its responses arrive'),
     });
     expect(proxy.metrics.render(0)).toContain('edgetcd_bridge_streams 0');
   });

@@ -68,7 +68,7 @@ export class WatchOutbox {
     const creation = this.#creationOf.get(watchId);
     if (creation === undefined) this.#pass(response);
     else creation.responses.push(response);
-    if (this.#backlog.isExceeded) this.#client.end(EtcdError.of('slowClient'));
+    if (this.#backlog.isExceeded) this.#client.end(EtcdError.of('streamBacklog'));
   }
 
   #counted(response: Outgoing): Outgoing {
