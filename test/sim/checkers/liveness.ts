@@ -43,6 +43,14 @@ export class LivenessChecker {
     return this.#cluster.members.filter(belongs);
   }
 
+  /** The time to commit what the faults have left in the logs, if each message has one entry. */
+  get #backlogMs(): number {
+    const { latencyMs, syncMs } = this.#world.plan;
+    const ends = this.#members.map(({ current }) => current?.disk.live.lastIndex ?? 0);
+    const entries = Math.max(0, Math.max(...ends) - this.#checkers.committed.lastIndex);
+    return entries * (2 * latencyMs + syncMs);
+  }
+
   /** Runs the cluster until it has recovered. @throws Violation */
   async check(goals: readonly Goal[]): Promise<void> {
     this.#clients.stop();
@@ -173,7 +181,7 @@ export class LivenessChecker {
     const { nowUs, plan } = this.#world;
     const { slowest } = clockRatesOf(plan);
     const usualMs = ELECTIONS * plan.electionTimeoutMs + 2 * plan.requestTimeoutMs;
-    const limitMs = (usualMs + extraMs) / slowest;
+    const limitMs = (usualMs + this.#backlogMs + extraMs) / slowest;
     const untilUs = nowUs + limitMs * 1000;
     await this.#world.run(untilUs, done);
     // A continuation that was already due may have begun more work.
