@@ -93,6 +93,20 @@ describe('routing', () => {
     expect(members.asked).toEqual(['m1', 'm2']);
   });
 
+  it('sends keepalives of each kind to the leader, and a watch to the nearest member', async () => {
+    const members = spread();
+    const { fetch } = createGateway().binding(members.env, { request });
+    members.behave('m2', () => ({ ...OK, leader: 'm3' }));
+    members.behave('m3', () => ({ ...OK, leader: 'm3' }));
+    await fetch(`http://etcd${RANGE}`, { method: 'POST', body: '{}' });
+    const [url, body] = ['http://etcd/v3/lease/keepalive', '{"ID":"7"}'];
+    await fetch(url, { method: 'POST', body, headers: { 'content-length': `${body.length}` } });
+    await fetch(url, { method: 'POST', body: body + body });
+    await fetch(url, { headers: { upgrade: 'websocket' } });
+    await fetch('http://etcd/v3/watch', { headers: { upgrade: 'websocket' } });
+    expect(members.asked).toEqual(['m2', 'm3', 'm3', 'm3', 'm2']);
+  });
+
   it('returns to the nearest member if a farther one reports slow read indexes', async () => {
     vi.useFakeTimers({ toFake: ['Date'] });
     onTestFinished(() => void vi.useRealTimers());
