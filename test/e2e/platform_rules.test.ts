@@ -160,6 +160,8 @@ for (const [kind, size] of [
         Object.values(bills).reduce((sum, bill) => sum + bill[kind], 0),
       ).toBeGreaterThanOrEqual(limit);
       expect((await put('refused')).ok).toBe(false);
+      const health = await (await fetch(`${url}/health`)).text();
+      expect(health.includes('EDGETCD_QUIESCE_AFTER=0'), health).toBe(kind === 'rowsWritten');
 
       await fetch(`${url}/midnight`);
       await expect.poll(async () => (await put('next')).ok, UNTIL_SERVED).toBe(true);

@@ -441,4 +441,13 @@ describe.each([1, 3])('with %i members', (members) => {
       expect(lines.length).toBeGreaterThan(0);
       expect(lines.length).toBeLessThanOrEqual(members);
     }));
+
+  it("the log and /health name the remedy when the Free plan's rows of a day are used up", () =>
+    run({ members, variables: { ETCD_LOG_LEVEL: 'warn' } }, async (slow) => {
+      const warn = vi.spyOn(console, 'warn').mockImplementation(() => {});
+      slow.refuse = () => new Error('Exceeded allowed rows written in Durable Objects free tier.');
+      const remedy = /rows written.*midnight UTC.*longer TTL.*EDGETCD_QUIESCE_AFTER=0/;
+      expect(await (await slow.site.binding.fetch('http://etcd/health')).text()).toMatch(remedy);
+      expect(warn).toHaveBeenCalledWith(expect.stringMatching(remedy));
+    }));
 });

@@ -2,6 +2,16 @@ import { limits } from '../../shared/config.ts';
 import { messageOf } from '../../shared/lib/error.ts';
 import type { Settings } from './gateway_config.ts';
 
+/** The way out, if the platform's error says that the Free plan's rows of a day are used up. */
+export function remedyForRows(platformText: string): string | null {
+  if (!/Exceeded allowed rows written/i.test(platformText)) return null;
+  return (
+    'the Free plan resets this limit at midnight UTC. Each keepalive that wakes the cluster writes ' +
+    'rows, so if clients renew leases, use a longer TTL, or one member with ' +
+    'EDGETCD_QUIESCE_AFTER=0 (not for named clusters): see "The Free plan" in docs/reference/limits.md'
+  );
+}
+
 /**
  * Logs why calls to the members of one cluster have failed. Only the platform's own text tells a
  * daily limit from a full database or from a fault of the platform, and only the gateway sees it.
@@ -33,7 +43,8 @@ export class PlatformErrors {
   report(member: string, error: unknown): string {
     this.#hasFailed = true;
     const text = messageOf(error).slice(0, limits.platformErrorCharsMax);
-    const cause = `the call to ${member} has failed: ${text}`;
+    const remedy = remedyForRows(text);
+    const cause = `the call to ${member} has failed: ${text}${remedy ? ` (${remedy})` : ''}`;
     const nowMs = Date.now();
     for (const [known, atMs] of this.#loggedMs) {
       if (nowMs >= atMs + limits.platformErrorMs) this.#loggedMs.delete(known);

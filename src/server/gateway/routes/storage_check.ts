@@ -14,6 +14,7 @@ import { messageOf } from '../../../shared/lib/error.ts';
 import { within } from '../../../shared/lib/timers.ts';
 import type { Deployment } from '../deployment.ts';
 import type { GatewayEnv } from '../gateway_config.ts';
+import { remedyForRows } from '../platform_errors.ts';
 
 const WAY = 'if the account has reached a limit, see "Plans" in docs/reference/limits.md';
 
@@ -41,7 +42,8 @@ export async function withStorageCheck(
   const refusal = (await tryRow(site, env)) && (await tryRow(site, env));
   errors.storageChecked(refusal === null);
   if (refusal === null) return reply;
-  const reason = `the platform refuses to store a new row (${refusal}); ${WAY}`;
+  const way = remedyForRows(refusal) ?? WAY;
+  const reason = `the platform refuses to store a new row (${refusal}); ${way}`;
   const body = { health: 'false', reason, storage: 'refused' } satisfies StorageHealth;
   return { ...reply, status: 503, body: `${JSON.stringify(body)}\n` };
 }
