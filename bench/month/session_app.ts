@@ -13,7 +13,7 @@ const GATEWAYS = 8;
 const SESSION = 's'.repeat(200);
 const PUTS_PER_TXN = 100;
 /** The members have saved their first backup by then. */
-const SETTLE_MS = 30 * 60_000;
+export const SETTLE_MS = 30 * 60_000;
 const LOCK_SECONDS = 60;
 
 export interface Traffic {
@@ -38,6 +38,17 @@ export function sessionSite(members: number): SlowOptions {
   const site = boundSite(members);
   const variables = { ...site.variables, BACKUPS: fakeBucket().bucket as never };
   return { ...site, variables, conditions: { syncMs: 20 } };
+}
+
+/** @returns a function for the share of the time from now on for which each member is billed */
+export function billedShares(slow: SlowSite): () => number[] {
+  const members = slow.site.reached.flatMap((name) => /^edgetcd\/(m\d+)$/.exec(name)?.[1] ?? []);
+  const billedMs = () => members.map((name) => slow.awakeMsOf(name));
+  const [startMs, before] = [Date.now(), billedMs()];
+  return () =>
+    billedMs()
+      .map((ms, i) => (ms - (before[i] ?? 0)) / (Date.now() - startMs))
+      .sort((a, b) => b - a);
 }
 
 /** An app that keeps sessions of an hour in the store. Its calls arrive at random times. */
@@ -78,9 +89,7 @@ export class SessionApp {
   /** @returns the share of the time for which each member was billed, the largest first */
   async run(seconds: number): Promise<number[]> {
     const slow = this.#slow;
-    const members = slow.site.reached.flatMap((name) => /^edgetcd\/(m\d+)$/.exec(name)?.[1] ?? []);
-    const billedMs = () => members.map((name) => slow.awakeMsOf(name));
-    const [startMs, before] = [Date.now(), billedMs()];
+    const [startMs, shares] = [Date.now(), billedShares(slow)];
     // Independent random times are Poisson arrivals, whose total does not vary.
     const arrivals = Array.from({ length: this.#rate * seconds }, (_, i) => ({
       atMs: startMs + this.#below(1_000 * seconds),
@@ -93,8 +102,7 @@ export class SessionApp {
       calls.push(this.#call(place));
     }
     await Promise.all(calls);
-    const shares = billedMs().map((ms, i) => (ms - (before[i] ?? 0)) / (Date.now() - startMs));
-    return shares.sort((a, b) => b - a);
+    return shares();
   }
 
   /** The work that calls leave for later: the deletion of expired keys, and the compaction. */

@@ -28,6 +28,12 @@ type Env = { readonly MEMBER: MemberNamespace };
 type Method = (...values: unknown[]) => Promise<unknown>;
 type MemberClass = new (ctx: DurableObjectState, env: Env) => object;
 
+interface GatewayOptions {
+  readonly isolate?: object;
+  /** The gateway's round trip to each object, instead of `gatewayMs`. */
+  readonly tripMs?: (object: string) => number;
+}
+
 export interface SlowOptions {
   readonly members?: number;
   readonly variables?: Readonly<Record<string, string>>;
@@ -48,6 +54,8 @@ export class SlowSite {
   rowsWritten = 0;
   /** The round trip from a gateway to the objects, for gateways that begin from now on. */
   gatewayMs = ROUND_TRIP_MS;
+  /** The round trip between two objects, by their names. */
+  peerMs: (from: string, to: string) => number;
   /** The time until an object that has left memory gets its calls. */
   startMs = 0;
   /** An object's time for a call. It takes them one after another. */
@@ -64,7 +72,6 @@ export class SlowSite {
   wrapEnv: (env: object) => object = (env) => env;
   readonly #conditions: Conditions;
   readonly #storage = new Map<string, StorageFaults>();
-  readonly #peerMs: number;
   /** The modules of the isolates that have an object, with the object's name. */
   readonly #members = new WeakMap<WorkerModule, string>();
   readonly #awake = new AwakeTime(({ worker }) => this.#members.get(worker));
@@ -78,7 +85,7 @@ export class SlowSite {
 
   private constructor(release: Release, options: SlowOptions) {
     const { members = 3, variables, conditions, peerMs = ROUND_TRIP_MS } = options;
-    this.#peerMs = peerMs;
+    this.peerMs = () => peerMs;
     this.#conditions = { ...DEFAULTS, syncMs: 25, ...conditions };
     const own = { EDGETCD_FEATURE_DELAY: '0', ...variables };
     this.site = new Site((globals) => this.#slowed(release, globals), members, own);
@@ -253,7 +260,10 @@ export class SlowSite {
         gate ??= slow.#gateOf(ctx);
         slow.#members.set(module, name);
         started = slow.startMs > 0 ? slow.sleep(slow.startMs) : null;
-        super(ctx, slow.#distant(env, gate, name));
+        super(
+          ctx,
+          slow.#distant(env, gate, (to) => slow.peerMs(name, to), name),
+        );
       }
     }
     for (const method of [...CALLS, 'fetch', 'alarm']) {
@@ -293,8 +303,10 @@ export class SlowSite {
 
   /** Calls whose options have the same `isolate` reach the same gateway. */
   #slowedGateway({ default: gateway }: WorkerModule): WorkerModule['default'] {
-    const envOf = (env: object, { isolate = this }: { isolate?: object } = {}) => {
-      const own = this.#gateways.get(isolate) ?? this.#distant(env as Env, null);
+    const envOf = (env: object, { isolate = this, tripMs }: GatewayOptions = {}) => {
+      const { gatewayMs } = this;
+      const own =
+        this.#gateways.get(isolate) ?? this.#distant(env as Env, null, tripMs ?? (() => gatewayMs));
       this.#gateways.set(isolate, own);
       return this.wrapEnv(own);
     };
@@ -350,12 +362,11 @@ export class SlowSite {
     });
   }
 
-  #distant(env: Env, gate: OutputGate | null, from = ''): Env {
-    const roundTripMs = gate ? this.#peerMs : this.gatewayMs;
+  #distant(env: Env, gate: OutputGate | null, roundTripMs: (to: string) => number, from = ''): Env {
     const MEMBER = distantNamespace(env.MEMBER, {
       created: () => {},
       durable: () => gate?.durable ?? null,
-      roundTripMs: () => roundTripMs,
+      roundTripMs,
       invocation: () =>
         (gate ? null : (requests.getStore() ?? this.invocation)) ?? new Invocation(null),
       arrives: (object) => {
