@@ -16,6 +16,8 @@ export interface InstanceOwner extends ClockPlan {
   /** The state that survives a crash. */
   readonly durable: DiskImage;
   wallClockMs(): number;
+  /** The time until the alarm is due; null: the wall clock has jumped since it was set. */
+  readonly wakeupInMs: number | null;
   /** The platform wakes the object at that time, whichever instance runs then. */
   setWakeup(atMs: number | null): void;
   /** Makes the written changes durable later, and then calls back into the instance. */

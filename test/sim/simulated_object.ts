@@ -35,6 +35,8 @@ export abstract class SimulatedObject<I extends ObjectInstance> implements Insta
   wallClockJumpMs = 0;
   protected readonly world: World;
   #queue: Transaction[] = [];
+  /** The last alarm until an instance has handled it, and the wall clock's jump at its setting. */
+  #alarm = { atMs: Infinity, jumpMs: 0 };
   #wakeup = 0;
   #nextStall: { readonly ms: number; readonly endsByReset: boolean } | null = null;
   #stalledUntilUs = 0;
@@ -113,8 +115,14 @@ export abstract class SimulatedObject<I extends ObjectInstance> implements Insta
     return 1_700_000_000_000 + Math.floor(this.world.nowUs / 1000) + this.wallClockJumpMs;
   }
 
+  get wakeupInMs(): number | null {
+    const { atMs, jumpMs } = this.#alarm;
+    return jumpMs === this.wallClockJumpMs ? atMs - this.wallClockMs() : null;
+  }
+
   setWakeup(atMs: number | null): void {
     const wakeup = ++this.#wakeup;
+    this.#alarm = { atMs: atMs ?? Infinity, jumpMs: this.wallClockJumpMs };
     if (atMs === null) return;
     const ring = () => {
       if (wakeup !== this.#wakeup || this.retired) return;
@@ -124,7 +132,7 @@ export abstract class SimulatedObject<I extends ObjectInstance> implements Insta
       current?.step('is woken', null, () => {
         if (wakeup !== this.#wakeup) return;
         const handled = () => {
-          if (current.state === 'running' && wakeup === this.#wakeup) this.#wakeup++;
+          if (current.state === 'running' && wakeup === this.#wakeup) this.setWakeup(null);
         };
         current.track(current.alarm().then(handled));
       });

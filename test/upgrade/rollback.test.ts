@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { WebSocket } from 'ws';
-import { DEPLOY_PATH } from '../../src/cli/conditions/with_conditions.ts';
-import { Etcd } from '../../src/client/index.ts';
+import { DEPLOY_PATH, FAULT_PATH } from '../../src/cli/conditions/with_conditions.ts';
+import { Etcd, type SocketLike } from '../../src/client/index.ts';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';
 import { conditionsModule } from '../../src/node/tools.ts';
@@ -15,6 +15,9 @@ import { quietBindings } from '../support/deployment.ts';
 import { launchMiniflare } from '../support/miniflare.ts';
 import { NEXT_RELEASE } from '../system/shapes/releases.ts';
 import { bundlePrevious, PREVIOUS_ETCD_VERSION } from './release.ts';
+
+const MEMBERS = ['m1', 'm2', 'm3'];
+const POLL = { timeout: 40_000, interval: 300 };
 
 const workshop = new Workshop();
 afterEach(() => workshop.clear());
@@ -118,7 +121,8 @@ it('a watch keeps its hibernating socket across an upgrade and a rollback', asyn
   expect(versions).toEqual([ETCD_VERSION, MARKED_VERSION]);
 });
 
-it('three members serve large values through a gradual deploy and its rollback', async () => {
+/** Three members of the previous release. */
+async function launchThree() {
   const miniflare = launchMiniflare({
     ...{ name: 'edgetcd', modules: true, script: await bundleBoth(), compatibilityDate },
     bindings: {
@@ -132,6 +136,23 @@ it('three members serve large values through a gradual deploy and its rollback',
   });
   onTestFinished(() => miniflare.dispose());
   const { origin } = await miniflare.ready;
+  /** The version of etcd that each member reports; null if it does not respond. */
+  const versions = async () => {
+    const members = MEMBERS.map(async (member) => {
+      const response = await fetch(`${origin}/version`, { headers: { 'x-etcd-endpoint': member } });
+      return response.ok ? ((await response.json()) as { etcdserver: string }).etcdserver : null;
+    });
+    return Promise.all(members);
+  };
+  const deploy = (percent: number) => {
+    const body = JSON.stringify({ variables: NEXT_RELEASE, percent, maxDelayMs: 0 });
+    return fetch(origin + DEPLOY_PATH, { method: 'POST', body });
+  };
+  return { miniflare, origin, versions, deploy };
+}
+
+it('three members serve large values through a gradual deploy and its rollback', async () => {
+  const { origin, versions, deploy } = await launchThree();
   using etcd = new Etcd({ endpoints: [origin], timeoutMs: 60_000 });
   const { revision } = await etcd.put('large', '');
   let rounds = 0;
@@ -143,17 +164,9 @@ it('three members serve large values through a gradual deploy and its rollback',
       expect((await etcd.get('large').string()) === value).toBe(true);
     }
   };
-  const versions = async () => {
-    const members = ['m1', 'm2', 'm3'].map(async (member) => {
-      const response = await fetch(`${origin}/version`, { headers: { 'x-etcd-endpoint': member } });
-      return response.ok ? ((await response.json()) as { etcdserver: string }).etcdserver : null;
-    });
-    return Promise.all(members);
-  };
   const seen = new Set<number>();
   for (const percent of [0, 33, 66, 100, 66, 33, 0]) {
-    const body = JSON.stringify({ variables: NEXT_RELEASE, percent, maxDelayMs: 0 });
-    await Promise.all([traffic(), fetch(origin + DEPLOY_PATH, { method: 'POST', body })]);
+    await Promise.all([traffic(), deploy(percent)]);
     await expect.poll(versions, { timeout: 30_000 }).not.toContain(null);
     await traffic();
     seen.add((await versions()).filter((version) => version === ETCD_VERSION).length);
@@ -161,4 +174,88 @@ it('three members serve large values through a gradual deploy and its rollback',
   expect([seen.has(0), seen.has(1) || seen.has(2), seen.has(3)]).toEqual([true, true, true]);
   // Each put has taken effect once.
   expect((await etcd.put('large', '')).revision).toBe(revision + rounds + 1);
+});
+
+/** A lease whose keepalives keep the cluster awake, and a watcher of all keys at each member. */
+async function registry(origin: string, ttl: number) {
+  const etcd = new Etcd({ endpoints: [origin], timeoutMs: 60_000 });
+  const lease = etcd.lease(ttl, { keepalive: false });
+  await lease.put('server', 'url');
+  const renewals = setInterval(() => lease.keepaliveOnce().catch(() => {}), 250);
+  const watchers = MEMBERS.map((member) => {
+    const headers = { 'x-etcd-endpoint': member };
+    const webSocket = (url: string, protocols: string[]) =>
+      new WebSocket(url, protocols, { headers }) as unknown as SocketLike;
+    return new Etcd({ endpoints: [origin], webSocket, timeoutMs: 60_000 });
+  });
+  onTestFinished(() => {
+    clearInterval(renewals);
+    for (const client of [etcd, ...watchers]) client.close();
+  });
+  const heard = await Promise.all(
+    watchers.map(async (client) => {
+      const [watcher, events] = [await client.watch().prefix('').create(), [] as string[]];
+      const hear = async () => {
+        for await (const { type, kv } of watcher) events.push(`${type} ${kv.key}`);
+      };
+      hear().catch(() => {});
+      return events;
+    }),
+  );
+  const awake = async () => {
+    const metrics = await (await fetch(`${origin}/metrics`)).text();
+    return MEMBERS.filter((name) => metrics.includes(`edgetcd_member_awake{member="${name}"} 1`));
+  };
+  return { etcd, heard, awake, die: () => clearInterval(renewals) };
+}
+
+it('a lease and its watchers outlast a gradual deploy and its rollback', {
+  tags: ['nightly'],
+  timeout: 240_000,
+}, async () => {
+  const { origin, versions, deploy } = await launchThree();
+  const { etcd, heard, awake, die } = await registry(origin, 10);
+  const [events, seen] = [[] as string[], new Set<number>()];
+  for (const percent of [33, 66, 100, 66, 33, 0]) {
+    await deploy(percent);
+    await expect.poll(versions, POLL).not.toContain(null);
+    await etcd.put(`at ${percent}`, '');
+    events.push(`put at ${percent}`);
+    await expect.poll(() => heard, POLL).toEqual(MEMBERS.map(() => events));
+    seen.add((await versions()).filter((version) => version === ETCD_VERSION).length);
+    if (percent === 100) await expect.poll(awake, POLL).toHaveLength(1);
+  }
+  expect([seen.has(0), seen.has(1) || seen.has(2), seen.has(3)]).toEqual([true, true, true]);
+  die();
+  await expect.poll(() => heard, POLL).toEqual(MEMBERS.map(() => [...events, 'delete server']));
+});
+
+it('followers that were evicted beside a lease replace a stalled leader, and end the lease', {
+  tags: ['nightly'],
+  timeout: 240_000,
+}, async () => {
+  const { miniflare, origin, deploy } = await launchThree();
+  await deploy(100);
+  const { etcd, heard, awake, die } = await registry(origin, 10);
+  const resting = async () => {
+    let billed: string[] = [];
+    await expect.poll(async () => (billed = await awake()), POLL).toHaveLength(1);
+    return MEMBERS.filter((member) => !billed.includes(member));
+  };
+  for (const member of await resting()) {
+    const object = { name: `edgetcd/${member}`, webSockets: 'hibernate' } as const;
+    await miniflare.unsafeEvictDurableObject('edgetcd', 'EtcdMember', object);
+  }
+  await etcd.put('later', '');
+  await expect.poll(() => heard, POLL).toEqual(MEMBERS.map(() => ['put later']));
+
+  const followers = await resting();
+  const leader = MEMBERS.find((member) => !followers.includes(member)) ?? '';
+  die();
+  const stall = JSON.stringify({ member: leader, stallMs: 2 * POLL.timeout });
+  await fetch(origin + FAULT_PATH, { method: 'POST', body: stall });
+  // The leader falls silent with its next write, which is the record of its sleep at the latest.
+  const atFollowers = () => followers.map((member) => heard[MEMBERS.indexOf(member)]?.at(-1));
+  await expect.poll(atFollowers, POLL).toEqual(['delete server', 'delete server']);
+  expect(await etcd.get('server').string()).toBeNull();
 });

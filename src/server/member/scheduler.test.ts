@@ -5,7 +5,8 @@ import { type TaskName, type TaskRule, taskRules } from '../../shared/config/tas
 import { limits } from '../../shared/config.ts';
 import { Scheduler, type SchedulerOptions } from './scheduler.ts';
 
-const { sharedWakeMs, taskTickMs, followerWakeDelayMs, watchdogMs, pendingWatchdogMs } = limits;
+const { sharedWakeMs, taskTickMs, followerWakeDelayMs } = limits;
+const { watchdogMs, pendingWatchdogMs, restWatchdogMs } = limits;
 const FOLLOWER: SchedulerOptions = { role: () => 'follower' };
 
 /** Each task runs once, at its time. */
@@ -104,6 +105,40 @@ it('sets one watchdog in a short wake of several members, although a lease appea
   scheduler.applied();
   await environment.pass(taskTickMs);
   expect(setWakeup).toHaveBeenCalledOnce();
+});
+
+describe('the watchdog of a follower that has been awake for long', () => {
+  const RESTS = { ...FOLLOWER, hasPeers: () => true, mayRest: () => true };
+  const KEEPS_TIMERS = { ...RESTS, mayRest: () => false };
+  const WATCHED = { isWatched: () => true };
+
+  it.each([
+    ['alone', {}, RESTS, watchdogMs],
+    ['beside keys that expire later', { keySweep: 10 * sharedWakeMs }, RESTS, watchdogMs],
+    ['beside a lease', { leaseExpiry: 0 }, RESTS, restWatchdogMs],
+    ['beside a watcher', {}, { ...RESTS, ...WATCHED }, restWatchdogMs],
+    ['with timers, beside a lease', { leaseExpiry: 0 }, KEEPS_TIMERS, pendingWatchdogMs],
+    ['with timers, beside a watcher', {}, { ...KEEPS_TIMERS, ...WATCHED }, watchdogMs],
+  ])('%s', (_, times, options, intervalMs) => {
+    const { environment, scheduler } = scheduled(times, options);
+    environment.advance(watchdogMs);
+    scheduler.alarmCleared();
+    expect(environment.wakeupMs).toBe(environment.timeMs + intervalMs);
+  });
+
+  it.each(['begins to rest', 'gets a watcher'])('is set without a tick if it %s', async (event) => {
+    let isWatched = false;
+    const { environment, scheduler } = scheduled({}, { ...RESTS, isWatched: () => isWatched });
+    environment.advance(watchdogMs);
+    scheduler.alarmCleared();
+    scheduler.rested(event === 'gets a watcher');
+    await environment.pass(0);
+    isWatched = true;
+    if (event === 'gets a watcher') scheduler.watcherAdded();
+    else scheduler.rested(true);
+    await environment.pass(0);
+    expect(environment.wakeupMs).toBe(environment.timeMs + restWatchdogMs);
+  });
 });
 
 it('ends when the member has stopped', () => {

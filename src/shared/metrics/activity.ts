@@ -5,7 +5,7 @@
  * - stream: open streams over HTTP, and calls that wait
  * - member_behind: the leader must bring other members up to date
  * - never_sleeps: EDGETCD_QUIESCE_AFTER is 0
- * - watcher, replica, lease, task, federation: why a follower does not rest
+ * - watcher, replica, federation: why a follower does not rest
  */
 export type AwakeReason =
   | 'write'
@@ -17,8 +17,6 @@ export type AwakeReason =
   | 'never_sleeps'
   | 'watcher'
   | 'replica'
-  | 'lease'
-  | 'task'
   | 'federation';
 
 /** Whether a member is awake, so that the platform bills its time, and why. */

@@ -51,6 +51,25 @@ describe('progress notifications', () => {
     expect(new Set(streams.map(({ noticesMs }) => noticesMs.join())).size).toBeGreaterThan(10);
   });
 
+  it('follow the ticks of a resting follower, and have a timer again after the rest', () => {
+    const clock = new Clock();
+    const { noticesMs } = clock.stream(true);
+    const task = clock.streams.tasks.watchProgress;
+    expect(task.nextMs()).toBeNull();
+    clock.node.isResting = true;
+    for (const pauseMs of [0, 1_500]) {
+      clock.advance(pauseMs);
+      expect(task.nextMs()).toBe(0);
+      task.run();
+      expect(clock.timerCount).toBe(0);
+    }
+    expect(noticesMs).toEqual([1_500]);
+    clock.node.isResting = false;
+    expect(task.nextMs()).toBe(0);
+    task.run();
+    expect([clock.timerCount, task.nextMs()]).toEqual([1, null]);
+  });
+
   it('need no timer if no watch requests them', () => {
     const clock = new Clock();
     const silent = clock.stream(false);

@@ -215,6 +215,23 @@ describe('hibernation', () => {
   });
 
   it.each([
+    ['the first message of its leader after the delay', limits.socketSaveMs, true, 0],
+    ['the end of its rest', 400, false, limits.socketSaveMs - 400],
+    ['the sleep of its cluster', 400, null, 0],
+  ])('has no timer at a resting follower until %s', (_, restMs, isResting, leftMs) => {
+    const platform = new Platform();
+    const { member, sockets } = open(platform);
+    sockets.setResting(true);
+    expect(vi.getTimerCount()).toBe(0);
+    member.environment.advance(restMs);
+    if (isResting === null) sockets.setQuiescent(true);
+    else sockets.setResting(isResting);
+    vi.advanceTimersByTime(leftMs);
+    expect(vi.getTimerCount()).toBe(0);
+    expect(platform.instance().record).toEqual(['resume {"revision":3}']);
+  });
+
+  it.each([
     ['changed after it was saved', { revision: 3 }, limits.socketSaveMs - 1],
     ['cannot be saved', null, limits.socketSaveMs],
     ['is too large to be saved', 'x'.repeat(20_000), limits.socketSaveMs],

@@ -41,6 +41,9 @@ export class ClientSockets implements SocketPings {
   readonly #accessDigest: string;
   #cancelSave: (() => void) | null = null;
   #saveMs: number = limits.socketSaveMs;
+  /** When the outdated attachments are due; null: there are none. */
+  #saveAtMs: number | null = null;
+  #isResting = false;
   #service: SocketService | null = null;
 
   /**
@@ -69,9 +72,16 @@ export class ClientSockets implements SocketPings {
   /** In a sleeping cluster, only the delay of the save would keep the member billed. */
   setQuiescent(isQuiescent: boolean): void {
     this.#saveMs = isQuiescent ? limits.loneWakeMs : limits.socketSaveMs;
-    if (!isQuiescent || this.#cancelSave === null) return;
-    this.#cancelSave();
-    this.#cancelSave = this.#schedule(() => this.#save(), 0);
+    if (!isQuiescent || this.#saveAtMs === null) return;
+    this.#clearTimer();
+    this.#saveAtMs = this.#nowMs;
+    this.#saveLater();
+  }
+
+  /** The same holds at a resting follower, which calls this for each message of its leader. */
+  setResting(isResting: boolean): void {
+    this.#isResting = isResting;
+    this.#saveLater();
   }
 
   /** The member has started. */
@@ -87,6 +97,9 @@ export class ClientSockets implements SocketPings {
   /** The member stops. Its streams have ended with an error; this closes the remaining sockets. */
   stop(): void {
     this.#service = null;
+    this.#isResting = false;
+    this.#saveAtMs = null;
+    this.#clearTimer();
     this.#dirty.clear();
     this.#early.clear();
     const clients = [...this.#sockets.values()];
@@ -157,11 +170,31 @@ export class ClientSockets implements SocketPings {
     if (this.#dirty.has(client) || !this.#sockets.has(client.socket)) return;
     this.#dirty.add(client);
     attach(client.socket, this.#storable(client, client.provisional()));
-    this.#cancelSave ??= this.#schedule(() => this.#save(), this.#saveMs);
+    if (this.#saveAtMs !== null) return;
+    this.#saveAtMs = this.#nowMs + this.#saveMs;
+    this.#saveLater();
+  }
+
+  get #nowMs(): number {
+    return this.#service?.nowMs() ?? 0;
+  }
+
+  /** Even a save that is due has a timer, because the current turn may not have sent its events. */
+  #saveLater(): void {
+    if (this.#saveAtMs === null) return;
+    const leftMs = Math.max(0, this.#saveAtMs - this.#nowMs);
+    if (this.#isResting && leftMs > 0) this.#clearTimer();
+    else this.#cancelSave ??= this.#schedule(() => this.#save(), leftMs);
+  }
+
+  #clearTimer(): void {
+    this.#cancelSave?.();
+    this.#cancelSave = null;
   }
 
   #save(): void {
     this.#cancelSave = null;
+    this.#saveAtMs = null;
     const dirty = [...this.#dirty];
     this.#dirty.clear();
     for (const client of dirty) attach(client.socket, this.#storable(client, client.attachment()));

@@ -120,6 +120,10 @@ export class StreamEndpoint {
     this.#sockets.setQuiescent(isQuiescent);
   }
 
+  setResting(isResting: boolean): void {
+    this.#sockets.setResting(isResting);
+  }
+
   /**
    * Some messages touch only memory, such as the cancellation of a watch. A replaced instance would
    * not notice from them that it is replaced, and would keep a stream that gets no further events.

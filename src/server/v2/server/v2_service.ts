@@ -37,13 +37,13 @@ export class V2Service {
   readonly #storeStats = new StoreStats();
 
   /** @param routes the v3 methods: both APIs change the same members */
-  constructor(member: RunningMember, routes: ReadonlyMap<string, Route>) {
+  constructor(member: RunningMember, routes: ReadonlyMap<string, Route>, onWatcher = () => {}) {
     this.#member = member;
     this.hub = new V2Hub({
       source: () => member.machine.v2,
       // History is part of the state: if it cannot be read, the member stops.
       soon: (callback) => member.environment.soon(() => member.node.guard(callback)),
-      onAdded: () => member.node.rouse(),
+      onAdded: onWatcher,
     });
     this.#logins = new V2Logins(member);
     this.keys = new V2Keys(member, this.#storeStats);
