@@ -215,17 +215,27 @@ it('a lease and its watchers outlast a gradual deploy and its rollback', {
 }, async () => {
   const { origin, versions, deploy } = await launchThree();
   const { etcd, heard, awake, die } = await registry(origin, 10);
-  const [events, seen] = [[] as string[], new Set<number>()];
-  for (const percent of [33, 66, 100, 66, 33, 0]) {
+  const events: string[] = [];
+  /** @returns how many members run the current release */
+  const rollOut = async (percent: number) => {
     await deploy(percent);
     await expect.poll(versions, POLL).not.toContain(null);
     await etcd.put(`at ${percent}`, '');
     events.push(`put at ${percent}`);
     await expect.poll(() => heard, POLL).toEqual(MEMBERS.map(() => events));
-    seen.add((await versions()).filter((version) => version === ETCD_VERSION).length);
-    if (percent === 100) await expect.poll(awake, POLL).toHaveLength(1);
+    return (await versions()).filter((version) => version === ETCD_VERSION).length;
+  };
+  // Each member changes at a random percentage, so search for one that has both releases.
+  let mixed = 50;
+  for (let step = 25; ; step /= 2) {
+    const count = await rollOut(mixed);
+    if (count === 1 || count === 2) break;
+    mixed += count === 0 ? step : -step;
   }
-  expect([seen.has(0), seen.has(1) || seen.has(2), seen.has(3)]).toEqual([true, true, true]);
+  expect(await rollOut(100)).toBe(3);
+  await expect.poll(awake, POLL).toHaveLength(1);
+  expect([1, 2]).toContain(await rollOut(mixed));
+  expect(await rollOut(0)).toBe(0);
   die();
   await expect.poll(() => heard, POLL).toEqual(MEMBERS.map(() => [...events, 'delete server']));
 });
