@@ -126,6 +126,17 @@ describe('the watchdog of a follower that has been awake for long', () => {
     expect(environment.wakeupMs).toBe(environment.timeMs + intervalMs);
   });
 
+  it('is set without a tick if a snapshot brings a lease', async () => {
+    const times = { leaseExpiry: null as number | null };
+    const { environment, scheduler } = scheduled(times, RESTS);
+    scheduler.rested(true);
+    await environment.pass(0);
+    times.leaseExpiry = 0;
+    scheduler.restored();
+    await environment.pass(0);
+    expect(environment.wakeupMs).toBe(environment.timeMs + restWatchdogMs);
+  });
+
   it.each(['begins to rest', 'gets a watcher'])('is set without a tick if it %s', async (event) => {
     let isWatched = false;
     const { environment, scheduler } = scheduled({}, { ...RESTS, isWatched: () => isWatched });
