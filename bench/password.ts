@@ -2,12 +2,11 @@ import { Agent } from 'node:http';
 import { Etcd } from '../src/client/index.ts';
 import { must } from '../src/shared/lib/assert.ts';
 import { startCluster } from './cluster.ts';
-import { cpuGrowth, readCpuSeconds } from './cpu.ts';
+import { microsecondsOf, takeTurns } from './cpu_turns.ts';
 import { startWorker } from './deployed/one_worker.ts';
-import { rateOf, send, TURN_MS, WARM_UP_ROUNDS } from './once/once.ts';
-import { median } from './summary.ts';
+import { rateOf, send } from './once/once.ts';
 import type { System } from './system.ts';
-import { fixed, renderRows, whole } from './table.ts';
+import { renderRows, whole } from './table.ts';
 
 const PASSWORD = 'a-password-of-thirty-two-letters';
 const KEY = btoa('app/a');
@@ -27,7 +26,6 @@ export async function measurePassword(
   progress: (text: string) => void,
 ): Promise<string> {
   const rows = [['CPU time of a call, µs', 'token', 'password', 'ratio']];
-  const rounds = Math.ceil((1_000 * seconds) / TURN_MS);
   const starts = {
     'the Worker': () => startWorker(3, signal),
     'npm start': () => startCluster(signal),
@@ -48,7 +46,7 @@ export async function measurePassword(
               rateOf,
             ),
         );
-        rows.push([`${name}, ${method}`, ...(await takeTurns(turns, rounds, signal))]);
+        rows.push([`${name}, ${method}`, ...(await takeTurns(turns, seconds, signal))]);
       }
       rows.push([`${name}, a hash`, '', whole(await hashMicroseconds(system, url)), '']);
     } finally {
@@ -73,26 +71,6 @@ async function secure({ origin }: URL): Promise<string> {
   return (await etcd.call('/v3/auth/authenticate', { name: 'app', password: PASSWORD })).token;
 }
 
-/** @returns the medians of both sides, and of their ratios */
-async function takeTurns(
-  turns: readonly (() => Promise<number>)[],
-  count: number,
-  signal: AbortSignal,
-): Promise<string[]> {
-  const rounds: [number, number][] = [];
-  for (let round = -WARM_UP_ROUNDS; round < count; round++) {
-    signal.throwIfAborted();
-    const times: [number, number] = [0, 0];
-    for (const side of round % 2 === 0 ? [0, 1] : [1, 0]) {
-      times[side] = await must(turns[side], 'there are two sides')();
-    }
-    if (round >= 0) rounds.push(times);
-  }
-  const [tokenUs, passwordUs] = [rounds.map(([us]) => us), rounds.map(([, us]) => us)];
-  const ratio = median(rounds.map(([token, password]) => password / token));
-  return [whole(median(tokenUs)), whole(median(passwordUs)), fixed(ratio, 2)];
-}
-
 function hashMicroseconds(system: System, url: URL): Promise<number> {
   const { path, body } = CALLS.get;
   const wrong = async () => {
@@ -102,17 +80,4 @@ function hashMicroseconds(system: System, url: URL): Promise<number> {
   return microsecondsOf(system, wrong, async (call) => {
     for (let i = 0; i < HASHES; i++) await call();
   });
-}
-
-/** The CPU time of all processes of the system for one call. @param repeat makes the calls */
-async function microsecondsOf(
-  system: System,
-  call: () => Promise<void>,
-  repeat: (call: () => Promise<void>) => Promise<unknown>,
-): Promise<number> {
-  const before = readCpuSeconds(system);
-  let calls = 0;
-  await repeat(() => call().then(() => void calls++));
-  const seconds = [...cpuGrowth(before, readCpuSeconds(system)).values()];
-  return (1e6 * seconds.reduce((sum, each) => sum + each, 0)) / calls;
 }
