@@ -18,6 +18,7 @@ import { saveSurvivor } from '../../src/cli/snapshot/save_snapshot.ts';
 import { StoredSnapshot } from '../../src/cli/snapshot/stored_snapshot.ts';
 import { ClientSession } from '../../src/client/transport/client_session.ts';
 import { socketOpenerOf } from '../../src/client/transport/socket.ts';
+import { withPassword } from '../../src/node/front/password_frames.ts';
 import { methodNumber } from '../../src/shared/api/session/methods.ts';
 import { limits } from '../../src/shared/config.ts';
 import { must } from '../../src/shared/lib/assert.ts';
@@ -122,11 +123,16 @@ async function openSession(site: Site, token: string, cluster = '', hello: strin
   const fetch: Site['binding']['fetch'] = (to, init) =>
     site.binding.fetch(to, { ...init, headers: { upgrade: 'websocket', authorization: token } });
   const socket = await socketOpenerOf({ fetch })(url, []);
+  // As the sessions of the Node front and the bridge do.
+  const identity = { token: hello, requireLeader: false };
+  const send = socket.send.bind(socket);
+  socket.send = (data) => send(data instanceof Uint8Array ? withPassword(data, identity) : data);
   // The client closes a session that is idle for this long.
   const session = new ClientSession('', socket, hello, false, 10 * REST_MS);
   const request = Uint8Array.of(10, KEY.key_utf8.length, ...utf8(KEY.key_utf8));
   const put = (own = hello) =>
     new Promise<string>((resolve) => {
+      identity.token = own;
       const context = { token: own, deadlineMs: Infinity, requireLeader: false, signal: null };
       session.call(PUT, request, context, {
         answer: () => resolve('done'),

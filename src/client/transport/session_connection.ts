@@ -1,4 +1,3 @@
-import { isPassword } from '../../shared/api/auth/password.ts';
 import { CLIENT_ERRORS } from '../../shared/api/errors/client_errors.ts';
 import type { Freshness } from '../../shared/api/freshness.ts';
 import type { IdempotencyKey } from '../../shared/api/idempotency.ts';
@@ -163,7 +162,6 @@ export class SessionConnection {
     if (this.#operations.size === 0) this.#heardMs = Infinity;
     this.#operations.set(id, to);
     if (to.mayMove) this.#changed();
-    if (this.#lastSentId === this.#lastId) this.#repeatPassword();
     const own = idempotency?.since ? Action.repeat : action;
     this.#write({ id, method, request, timeoutMs, action: own, idempotency, freshness });
     this.#lastId = id;
@@ -245,14 +243,6 @@ export class SessionConnection {
 
   #hello(): void {
     this.#writer.hello({ version: SESSION_VERSION, takesPieces: true, ...this.#identity });
-  }
-
-  /**
-   * No member stores a password, and the client cannot tell whether its member has hibernated. So
-   * each frame that begins operations has the password again, as each HTTP request has.
-   */
-  #repeatPassword(): void {
-    if (this.#welcome !== null && isPassword(this.#identity.token)) this.#hello();
   }
 
   #write(operation: Parameters<ClientFrameWriter['operation']>[0]): void {
