@@ -1,4 +1,5 @@
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
+import { wholeNumberOf } from '../../../shared/api/json/integer.ts';
 
 const INT64_MAX = 2n ** 63n - 1n;
 
@@ -43,7 +44,8 @@ export class Parameters {
   integer(name: string): bigint | null {
     const text = this.text(name);
     if (text === null) return null;
-    const value = /^-?\d{1,19}$/.test(text) ? BigInt(text) : null;
+    // Unlike JSON, a query may have leading zeros.
+    const value = /^-?\d{1,19}$/.test(text) ? BigInt(text) : wholeNumberOf(text);
     if (value !== null && value <= INT64_MAX && value >= -INT64_MAX - 1n) return value;
     throw this.refusal(name, `must be a number of 64 bits, not "${text}"`);
   }
