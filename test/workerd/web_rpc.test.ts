@@ -89,5 +89,5 @@ it('gRPC-Web calls put keys and return errors', async () => {
   };
   expect(await put({ key: utf8('web/2'), value: utf8('two') })).toContain('grpc-status:0\r\n');
   expect(await readValue('web/2')).toBe('two');
-  expect(await put({})).toContain('grpc-status:3\r\ngrpc-message:etcdserver%3A%20key');
+  expect(await put({})).toContain('grpc-status:3\r\ngrpc-message:etcdserver: key');
 });

@@ -5,7 +5,7 @@ import {
   HealthCheckResponseSchema,
   HealthCheckResponse_ServingStatus as Status,
 } from '../../shared/api/gen/health_pb.ts';
-import { METHODS } from '../../shared/api/methods.ts';
+import { HEALTH_CHECK_PATH, isKnownService } from '../../shared/api/grpc_health.ts';
 import type { GrpcServer } from './grpc_server.ts';
 import type { ServerCall, Service } from './server_call.ts';
 
@@ -18,11 +18,10 @@ const encode = (status: Status): Uint8Array =>
 /** gRPC's standard health service: it reports whether the proxy can reach a healthy endpoint. */
 export function addHealthService(server: GrpcServer, isHealthy: () => Promise<boolean>): void {
   const statusOf = async (service: string): Promise<Status> => {
-    const isKnown = service === '' || METHODS.some((method) => method.service === service);
-    if (!isKnown) return Status.SERVICE_UNKNOWN;
+    if (!isKnownService(service)) return Status.SERVICE_UNKNOWN;
     return (await isHealthy()) ? Status.SERVING : Status.NOT_SERVING;
   };
-  server.register('/grpc.health.v1.Health/Check', checking(statusOf));
+  server.register(HEALTH_CHECK_PATH, checking(statusOf));
   server.register('/grpc.health.v1.Health/Watch', watching(statusOf));
 }
 

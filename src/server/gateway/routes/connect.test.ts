@@ -124,7 +124,7 @@ describe('gRPC-Web', () => {
     expect(answer.status).toBe(200);
     const body = new Uint8Array(await answer.arrayBuffer());
     expect(body[0]).toBe(0x80);
-    expect(textOf(body.subarray(5))).toBe('grpc-status:5\r\ngrpc-message:no%20such%20thing\r\n');
+    expect(textOf(body.subarray(5))).toBe('grpc-status:5\r\ngrpc-message:no such thing\r\n');
   });
 
   it('rejects a body that is not exactly one message', async () => {
