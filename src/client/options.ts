@@ -34,7 +34,8 @@ export interface FreshnessOptions {
   readonly minRevision?: string | null | undefined;
   /**
    * While the cluster does not respond, the isolate may answer a bounded or leased read with a copy
-   * up to this age, at most an hour. The result then has the source `stale`.
+   * up to this age, at most an hour, and so may a view that the caller holds. The result then has
+   * the source `stale`.
    */
   readonly staleIfErrorMs?: number | undefined;
 }

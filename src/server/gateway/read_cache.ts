@@ -8,6 +8,7 @@ import {
   type Copy,
   type Freshness,
   mayAnswer,
+  mayStandIn,
   reachesFloor,
   type Source,
 } from '../../shared/api/freshness.ts';
@@ -206,11 +207,6 @@ function abandon({ background }: CachedCall, fetched: Promise<CallReply>): void 
 function credentialOf({ token, admission }: CallContext): string {
   // A sponsor also has the time of its last check, which changes nothing.
   return JSON.stringify([token, admission && { ...admission, sponsor: admission.sponsor?.token }]);
-}
-
-/** Whether the copy may answer beyond its bound, in an outage. */
-function mayStandIn(wanted: Freshness, copy: Copy): boolean {
-  return copy.ageMs >= 0 && copy.ageMs < (wanted.staleIfErrorMs ?? 0) && reachesFloor(wanted, copy);
 }
 
 /** Responses may overtake each other. */

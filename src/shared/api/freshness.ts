@@ -41,11 +41,11 @@ export interface Freshness {
   readonly minRevision?: ClusterRevision | undefined;
   /** The keys and values must be the present ones. A copy needs a read lease for that. */
   readonly isLeased?: boolean | undefined;
-  /** In an outage an isolate may answer up to this age instead. Members and replicas ignore it. */
+  /** In an outage an isolate or a view may answer up to this age. Members and replicas ignore it. */
   readonly staleIfErrorMs?: number | undefined;
 }
 
-/** `stale`: an isolate, beyond the bound. */
+/** `stale`: an isolate or a view, beyond the bound. */
 export type Source = 'member' | 'replica' | 'isolate' | 'stale';
 
 /** What a copy can prove about itself. */
@@ -77,6 +77,11 @@ export function boundMs(wanted: Freshness, readLeaseMs: number): number {
 export function mayAnswer(wanted: Freshness, copy: Copy): boolean {
   const { ageMs } = copy;
   return ageMs >= 0 && ageMs < boundMs(wanted, copy.readLeaseMs) && reachesFloor(wanted, copy);
+}
+
+/** Whether a copy may answer beyond its bound, in an outage. */
+export function mayStandIn(wanted: Freshness, copy: Copy): boolean {
+  return copy.ageMs >= 0 && copy.ageMs < (wanted.staleIfErrorMs ?? 0) && reachesFloor(wanted, copy);
 }
 
 export function reachesFloor({ minRevision: floor }: Freshness, copy: ClusterRevision): boolean {
