@@ -1,6 +1,6 @@
 import { methodOf } from '../../../shared/api/methods.ts';
 import { PLAIN_PATHS } from '../routes/status_routes.ts';
-import { cleanPath, requestQuery } from './path.ts';
+import { cleanPath, rawPath, requestQuery } from './path.ts';
 import { redirectResponse, textError } from './responses.ts';
 
 /**
@@ -10,7 +10,10 @@ import { redirectResponse, textError } from './responses.ts';
 export function unrouted(request: Request, path: string): Response {
   const clean = path === '/v3' ? '/v3/' : cleanPath(path);
   if (clean !== path) {
-    return redirectResponse(location(clean, request), request.method);
+    // After a 301, clients repeat a write without its body, or as a GET. A 308 keeps both.
+    const isAsInEtcd = clean === '/v3/' || PLAIN_PATHS.has(clean) || V2_PATH.test(clean);
+    const target = isAsInEtcd ? encodeURI(clean) : (keyPath(request) ?? encodeURI(clean));
+    return redirectResponse(withQuery(target, request), request.method, isAsInEtcd ? 301 : 308);
   }
   if (methodOf(path) !== undefined) return textError(405, 'Method Not Allowed');
   if (path.startsWith('/v3/')) return textError(404, 'Not Found');
@@ -24,7 +27,15 @@ export function unrouted(request: Request, path: string): Response {
  */
 const NO_V2_STORE = { 'X-Etcd-Index': '0' };
 
-function location(path: string, request: Request): string {
+const V2_PATH = /^(?:\/clusters\/[^/]+)?\/v2\//;
+
+/** The clean path of a key's URL. The key stays as it was sent, or it could become another one. */
+function keyPath(request: Request): string | null {
+  const [, before, key] = /^(.*?\/v3(?:beta)?\/+keys)(\/.*)$/.exec(rawPath(request)) ?? [];
+  return before === undefined || cleanPath(before) === before ? null : cleanPath(before) + key;
+}
+
+function withQuery(path: string, request: Request): string {
   const query = requestQuery(request);
-  return query === '' ? encodeURI(path) : `${encodeURI(path)}?${query}`;
+  return query === '' ? path : `${path}?${query}`;
 }
