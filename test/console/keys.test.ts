@@ -75,7 +75,6 @@ describe('keys', () => {
     await page.locator('[type=file]').setInputFiles({ name: 'a.yaml', mimeType: '', buffer });
     const dialog = page.getByRole('dialog');
     await dialog.getByRole('button', { name: /a key for each inner value/ }).click();
-    await dialog.getByRole('checkbox').check();
     await dialog.getByTitle('shop/db/version').waitFor();
     await dialog.getByRole('button', { name: 'Import' }).click();
     await page.getByText('1 key written', { exact: true }).waitFor();
@@ -83,6 +82,18 @@ describe('keys', () => {
     await page.getByRole('button', { name: 'Undo' }).click();
     await page.getByText('1 key as before').waitFor();
     expect(await site.etcd.get('shop/db/version')).toBeNull();
+  });
+
+  it('does not propose the folder as the prefix of keys that have it already', async () => {
+    const page = await site.visit('#/keys?prefix=shop/');
+    await allowEditing(page);
+    const buffer = Buffer.from('{"key_utf8":"shop/pool","value_utf8":"10"}\n');
+    await page.locator('[type=file]').setInputFiles({ name: 'keys.jsonl', mimeType: '', buffer });
+    const dialog = page.getByRole('dialog');
+    await dialog.getByTitle('shop/pool', { exact: true }).waitFor();
+    expect(await dialog.getByRole('checkbox').isChecked()).toBe(false);
+    await dialog.getByRole('checkbox').check();
+    await dialog.getByTitle('shop/shop/pool').waitFor();
   });
 
   it('shows folders and values, and what others change, by itself', async () => {

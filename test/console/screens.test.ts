@@ -30,12 +30,15 @@ describe('each screen does its work', () => {
     await rows.nth(2).click();
     await page.getByText('second').last().waitFor();
     await allowEditing(page);
-    await page.getByRole('button', { name: 'Restore this key' }).click();
+    const restore = page.getByRole('button', { name: 'Restore this key' });
+    await restore.click();
     const dialog = page.getByRole('dialog');
     await dialog.getByRole('button', { name: 'Restore 1 key' }).click();
     await page.getByText(/^1 key restored/).waitFor();
     expect(await etcd.get('plan/a')).toBe('second');
     expect(await etcd.get('plan/b')).toBe('kept');
+    // The key has that value now, so a further restore would write nothing.
+    await restore.waitFor({ state: 'hidden' });
     await page.getByRole('button', { name: 'Undo', exact: true }).click();
     await expect.poll(() => etcd.get('plan/a').exists(), { timeout: 20_000 }).toBe(false);
   });

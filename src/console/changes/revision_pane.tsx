@@ -59,7 +59,7 @@ export function RevisionPane({ log, keys, place, move, chosen, choose, restore }
       {view === 'change' && <Origin change={change} at={at} isKnown={log.isKnownAt(at)} />}
       {view === 'change' && (
         <WhatChanged
-          {...{ changes, chosen, choose }}
+          {...{ changes, chosen, choose, latest }}
           isSingle={!isFolder}
           restore={(key) => restore({ key }, change?.revision ?? at)}
         />

@@ -5,9 +5,11 @@ import { isEditing } from '../connection.ts';
 import { linkTo } from '../route.ts';
 import { KeyName } from '../ui/key_name.tsx';
 import { counted } from '../ui/text.tsx';
+import { useData } from '../ui/use_data.ts';
 import { Kind } from './compared_keys.tsx';
 import { Brief, Difference } from './difference.tsx';
 import type { ListedChange } from './listed_change.ts';
+import { Recovery } from './plan.ts';
 
 interface Props {
   /** The changes of one revision. */
@@ -16,6 +18,8 @@ interface Props {
   readonly chosen: Uint8Array | null;
   readonly choose: (key: Uint8Array) => void;
   readonly restore: (key: Uint8Array) => void;
+  /** The revision of the newest change on the screen. */
+  readonly latest: number;
   /** Whether the screen shows only this key. */
   readonly isSingle: boolean;
 }
@@ -24,7 +28,7 @@ interface Props {
 const SHOWN_CHANGES = 100;
 
 /** The keys that changed at a revision, and the difference of one of them. */
-export function WhatChanged({ changes, chosen, choose, restore, isSingle }: Props) {
+export function WhatChanged({ changes, chosen, choose, restore, latest, isSingle }: Props) {
   const isChosen = ({ key }: ListedChange): boolean => chosen !== null && equalBytes(key, chosen);
   const shown = changes.find(isChosen) ?? changes[0];
   const isResting = useRest(shown);
@@ -45,10 +49,8 @@ export function WhatChanged({ changes, chosen, choose, restore, isSingle }: Prop
         <a class="button" href={linkTo('keys', { key })}>
           <FileText size={14} aria-hidden /> Current value
         </a>
-        {isEditing.value && (
-          <button type="button" onClick={() => restore(key)}>
-            <RotateCcw size={14} aria-hidden /> Restore this key
-          </button>
+        {isEditing.value && isResting && (
+          <RestoreKey key={`${revision} ${mapKey(key)}`} {...{ shown, latest, restore }} />
         )}
       </div>
       {expiredMs > 0 && (
@@ -68,6 +70,22 @@ export function WhatChanged({ changes, chosen, choose, restore, isSingle }: Prop
         </div>
       )}
     </>
+  );
+}
+
+type RestoreProps = Pick<Props, 'latest' | 'restore'> & { readonly shown: ListedChange };
+
+/** Offered only if it would write something. After a problem it is, and its dialog explains. */
+function RestoreKey({ shown: { key, revision }, latest, restore }: RestoreProps) {
+  const { value: plan, problem } = useData(
+    (etcd) => new Recovery({ key }, revision).preview(etcd),
+    [latest],
+  );
+  if (problem === null && !plan?.summary.total) return null;
+  return (
+    <button type="button" onClick={() => restore(key)}>
+      <RotateCcw size={14} aria-hidden /> Restore this key
+    </button>
   );
 }
 

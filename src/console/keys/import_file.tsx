@@ -6,6 +6,7 @@ import { ImportError, type ImportOptions, OPTIONS } from '../../browse/import/so
 import { Summary } from '../../browse/summary.ts';
 import { Writer } from '../../browse/writer.ts';
 import type { Etcd } from '../../client/index.ts';
+import { equalBytes } from '../../shared/lib/bytes.ts';
 import { notesOf } from '../../shared/records/ended_leases.ts';
 import { withoutPause } from '../activity.ts';
 import { SHOWN_MAX } from '../changes/plan.ts';
@@ -27,10 +28,18 @@ interface Props {
 /** Shows how it reads a file, asks if that has several meanings, and writes what differs. */
 export function ImportFile({ file, prefix, close }: Props) {
   const [options, setOptions] = useState<ImportOptions>({});
-  const [isInFolder, setInFolder] = useState(false);
+  // null: the user has not decided, and the dialog proposes the folder.
+  const [choice, setInFolder] = useState<boolean | null>(null);
+  const isInFolder = prefix.length > 0 && choice !== false;
   const [progress, setProgress] = useState('');
   const read = useKeyFile(file, options, isInFolder ? prefix : undefined);
-  const keys = read instanceof Error ? null : read;
+  const found = read instanceof Error ? null : read;
+  // An export of this folder has the folder in its keys already.
+  const isDoubled = choice === null && isInFolder && beginsTwice(found?.first?.key, prefix);
+  useEffect(() => {
+    if (isDoubled) setInFolder(false);
+  }, [isDoubled]);
+  const keys = isDoubled ? null : found;
   const { isDone, notice } = useIndexWarning(
     async (etcd, signal) => keys && importWarning(etcd, keys.parts(), signal),
     keys,
@@ -76,6 +85,10 @@ export function ImportFile({ file, prefix, close }: Props) {
       <p role="status">{progress}</p>
     </ActionDialog>
   );
+}
+
+function beginsTwice(key: Uint8Array | undefined, prefix: Uint8Array): boolean {
+  return key !== undefined && equalBytes(key.subarray(prefix.length, 2 * prefix.length), prefix);
 }
 
 /** The import compares again, and then writes what differs at that time. */
