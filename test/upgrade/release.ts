@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 
 /** The commit with which the upgrade tests and `npm run compare` compare the checkout. */
-export const LAST_RELEASE = 'dc83ffa';
+export const LAST_RELEASE = 'f9cd8e7';
 
 /**
  * The commit of the previous release, whose members and gateway must work together with today's,
