@@ -14,7 +14,8 @@ const NOHUP_TRACES = [
 /**
  * Whether a hangup ends the program. nohup asks a program to ignore it, but Node resets all ignored
  * signals before any script runs. So it ends a program that starts on a terminal, or whose runners
- * lead to one without a trace of nohup. On Windows the signal only means that the console closes.
+ * lead to one without a trace of nohup. `exec nohup`, a script file of dash and a runner without a
+ * shell leave no trace. On Windows the signal only means that the console closes.
  */
 export const endsAtHangup =
   process.platform === 'win32' ||

@@ -12,7 +12,9 @@ import { certificateFields, elementsOf, fieldsOf, Tag } from './der.ts';
  * - one that is trusted itself, without its authority.
  *
  * It reports only the last of its errors, so such an error proves nothing about the rest of the
- * chain. This file therefore checks the whole chain again, and refuses what it does not evaluate.
+ * chain. This file therefore checks the whole chain again, and refuses what it does not evaluate:
+ * name or policy constraints, other critical extensions, and keys or signatures that are not
+ * listed as strong below. The dates and the usage count even for a certificate that is trusted.
  */
 
 /** The role in which the other side presents its certificate. */
