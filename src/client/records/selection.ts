@@ -38,7 +38,9 @@ export class Selected {
     const { equal = [] } = query;
     const index = query.index === undefined ? null : indexOf(of, query.index);
     if (!Array.isArray(equal) || (!index && equal.length > 0)) {
-      throw new TypeError("equal takes an array with an index's leading parts");
+      throw new TypeError(
+        "equal needs an index and an array, such as ['ann'] for an index on user and date",
+      );
     }
     const rangeOf = (bounds: Bounds) =>
       index
