@@ -163,7 +163,12 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
   },
 };
 
-/** All commands of the program, by their names. A module is loaded when its command runs. */
+/**
+ * All commands of the program, by their names, for one runner and one help text. A module is loaded
+ * only when its command runs, so that commands start quickly. Those in local/ run something on this
+ * machine, and read their flags as etcd does. Those in client/ read them as etcdctl does, and get
+ * endpoints, login and TLS from target.ts.
+ */
 export const COMMANDS: ReadonlyMap<string, Listed> = new Map(
   (Object.keys(TABLE) as Kind[]).flatMap((kind) =>
     Object.entries(TABLE[kind]).map(([name, [summary, load, more]]): [string, Listed] => [

@@ -33,7 +33,9 @@ const EVENTS_PER_WAITING_MAX = 20;
 
 /**
  * The time and the event loop of a cluster: real time plus an offset. All timers and messages of
- * the cluster are events here, each with the microtasks that follow it, as on the platform.
+ * the cluster are events here, each with the microtasks that follow it, as on the platform. So
+ * the loop knows when nothing more can happen at the current time, and only then moves the time on,
+ * unless a client calls without a pause.
  */
 export class ClusterClock implements Clock {
   /** A lone member, which needs no heartbeats, tolerates more. */

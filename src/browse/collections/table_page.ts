@@ -1,4 +1,8 @@
-/** Reads one page of a folder or of a collection. Its cost does not depend on their size. */
+/**
+ * Reads one page of a folder or of a collection. Its cost does not depend on their size. So it
+ * sorts and filters only by an index: sorting one page would look like an order of all records, and
+ * sorting all records would read a billed row for each.
+ */
 import type { Etcd, messages } from '../../client/index.ts';
 import { contains, endOfPrefix } from '../../client/key_space.ts';
 import { indexKey, indexRange } from '../../client/records/keys.ts';
@@ -161,7 +165,10 @@ async function listFolder(etcd: Etcd, prefix: Uint8Array, from: Uint8Array | und
   return { listed, next: undefined };
 }
 
-/** The first rows, up to the size of a page. */
+/**
+ * The first rows, up to the size of a page. The values follow the names in small batches, because
+ * a range request has no limit in bytes, and 50 values can have 75 MiB.
+ */
 async function withValues(etcd: Etcd, listed: readonly Listed[]): Promise<TableRow[]> {
   const source = sourceOf(etcd);
   const rows: TableRow[] = [];

@@ -29,6 +29,9 @@ import type { Origin } from './plan_origin.ts';
 /**
  * The plan of an undo or a restore on disk. The file is a row of frames: a head, the pages, null,
  * and then the entries of the journal. A frame is a length, a checksum and a value in V8's format.
+ *
+ * The cluster does not keep the plan: it may have no room for the plan, and cannot keep the history
+ * if the writes need that room.
  */
 
 const FORMAT = 1;

@@ -7,6 +7,10 @@ const HEAD_END = /\n\r?\n/;
  * Respells the first head of a connection in two ways that Go's server accepts and Node's parser
  * does not: a script may end its lines with a line feed alone, and curl leaves characters beyond
  * ASCII in a URL. It interprets no header, so Node's parser alone decides where a request ends.
+ *
+ * The parser would accept both forms only in a mode that also accepts ambiguous framing. If such a
+ * URL comes in a later request, the front closes the connection, and curl repeats the request on a
+ * new connection. A later head with bare line feeds gets 400.
  * @param done gets the connection paused, with all bytes still to be read unless it is late
  */
 export function respellFirstHead(client: Duplex, done: (isLate: boolean) => void): void {

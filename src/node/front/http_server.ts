@@ -35,6 +35,10 @@ export interface HttpServerOptions {
  * Node's HTTP server on the connections of a port. It responds to malformed requests and
  * `OPTIONS *` itself. A request for a WebSocket reaches the handler like any other. The handler
  * gets the requests of a connection one at a time, so that pipelined ones take effect in order.
+ *
+ * Only Node parses HTTP/1, although a parser for the common calls alone would be faster. Two
+ * parsers on one port can disagree on where a request ends, and so let one request hide in another.
+ * For the same reason the forwarder writes each request anew, with its own framing.
  */
 export class HttpServer implements Adapter {
   readonly #server: Server;

@@ -21,7 +21,13 @@ export interface Adapter {
 
 /**
  * Serves HTTP/1 with its WebSockets, and HTTP/2, on one port, as etcd does: the first bytes of a
- * connection decide.
+ * connection decide. Every port of `start`, `member`, `proxy`, `grpc-proxy` and `console` is one of
+ * these. Three paths lead on to a member, and endpoints.ts opens the connections for all of them:
+ *
+ * - session_pool.ts carries gRPC, and common HTTP calls (fast_http.ts), because the runtime's HTTP
+ *   and the hop into the object are most of the cost of a get;
+ * - forwarder.ts carries all other HTTP, and WebSockets: Node cannot hand a connection to workerd;
+ * - splice.ts carries the bytes of peers and scrapers behind TLS, which only workerd parses.
  */
 export class Port {
   readonly #http1: Adapter;

@@ -5,7 +5,9 @@ import { DATABASES } from './data_directory.ts';
 
 /**
  * Locks that the kernel holds, for all containers of a machine, and releases when their processes
- * end. Node has no call for them.
+ * end. Node has no call for them, and the package has no native code, so on Linux the program
+ * `flock` takes them. workerd inherits the descriptor, so a member that outlives its supervisor
+ * keeps the lock.
  */
 
 export type LockKind = 'exclusive' | 'shared';

@@ -62,7 +62,11 @@ interface ClientAddress extends Pick<Front, 'address' | 'tls'> {
  *
  * Without TLS, workerd serves everything at the peer port, and the client ports pass requests on to
  * it. With TLS, workerd serves clients only at a private socket. It marks the requests at its
- * other sockets, so that the gateway serves them only the routes of peers or of scrapers.
+ * other sockets, so that the gateway serves them only the routes of peers or of scrapers. Plain
+ * loopback beside verified TLS has a mark too, so that only it gets the check for foreign pages.
+ *
+ * TLS ends in this process, because workerd reads certificates only when it starts. So workerd also
+ * reaches its peers through this process (peer_dialer.ts), and asks it for the state of the files.
  */
 export class MemberPorts {
   /** What workerd gets. */

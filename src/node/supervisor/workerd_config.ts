@@ -51,7 +51,11 @@ export interface ConfigInput {
   readonly compatibility?: Compatibility | undefined;
 }
 
-/** The configuration of workerd for one member, as Cap'n Proto text; see workerd.capnp. */
+/**
+ * The configuration of workerd for one member, as Cap'n Proto text; see workerd.capnp. The
+ * supervisor runs workerd itself, because Miniflare restarts a process that was killed, puts a
+ * proxy in front of it, and would decide where the databases are.
+ */
 export function workerdConfig(input: ConfigInput): string {
   const { modules, variables, persistPath, listeners, authorities, services } = input;
   const { v8Flags = usualV8Flags, compatibility = { compatibilityDate, compatibilityFlags } } =

@@ -8,7 +8,8 @@ declare const loadWorker: (globals: object) => WorkerModule;
 
 /**
  * One run of the Worker's code, with timers and sockets of its own. It can be ended at any time;
- * its timers and sockets then do nothing any more.
+ * its timers and sockets then do nothing any more. Each member of a test cluster is one such run,
+ * so tests use the real product, on the small stand-ins for the platform in this folder and ../sql.
  */
 export class Isolate {
   readonly worker: WorkerModule;

@@ -26,7 +26,8 @@ import { ReceiveWindow } from './receive_window.ts';
 /**
  * The server side of an HTTP/2 connection (RFC 9113), limited to what gRPC needs: no push, no
  * priorities, and trailers from clients are ignored. Node's own HTTP/2 needs four times the CPU
- * time.
+ * time, and grpc-js five times. Node's also rejects the URLs that etcdctl 3.4 sends as
+ * `:authority`.
  */
 export class Http2Connection {
   readonly #socket: Duplex;
