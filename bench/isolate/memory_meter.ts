@@ -12,18 +12,21 @@ export interface Peak {
   buffers: number;
   /** Of heap and buffers at one time. */
   total: number;
+  /** How many samples were above the limit until the meter collected the garbage. */
+  excesses: number;
 }
 
 /** Samples the memory of an isolate, and enforces the platform's limit on heap and buffers. */
 export class MemoryMeter {
   readonly #isolate: SharedIsolate;
-  #peak: Peak = { heap: 0, buffers: 0, total: 0 };
+  #peak: Peak = { heap: 0, buffers: 0, total: 0, excesses: 0 };
   #error: Error | null = null;
   #isOver = false;
 
-  constructor(isolate: SharedIsolate) {
+  /** @param collects the garbage before each sample */
+  constructor(isolate: SharedIsolate, collects = false) {
     this.#isolate = isolate;
-    void this.#run().catch((error: Error) => {
+    void this.#run(collects).catch((error: Error) => {
       this.#error = error;
     });
   }
@@ -32,7 +35,7 @@ export class MemoryMeter {
   takePeak(): Peak {
     this.check();
     const peak = this.#peak;
-    this.#peak = { heap: 0, buffers: 0, total: 0 };
+    this.#peak = { heap: 0, buffers: 0, total: 0, excesses: 0 };
     return peak;
   }
 
@@ -47,12 +50,15 @@ export class MemoryMeter {
     this.#isOver = true;
   }
 
-  async #run(): Promise<void> {
+  async #run(collects: boolean): Promise<void> {
     const { inspector } = this.#isolate;
     while (!this.#isOver) {
-      let memory = await inspector.memory(false);
+      let memory = await inspector.memory(collects);
       // V8 does not count buffers towards its limit. Only what a collection leaves is in use.
-      if (totalOf(memory) > isolateBytesMax) memory = await inspector.memory(true);
+      if (totalOf(memory) > isolateBytesMax) {
+        this.#peak.excesses++;
+        memory = await inspector.memory(true);
+      }
       this.#record(memory);
       if (totalOf(memory) > isolateBytesMax) {
         const { heap, buffers } = memory;
