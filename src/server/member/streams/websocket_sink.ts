@@ -18,7 +18,7 @@ export const CloseCode = {
   internalError: 1011,
   serviceRestart: 1012,
   tryAgainLater: 1013,
-  // For sessions: docs/reference/protocols.md.
+  // For sessions: proto/session.proto.
   noHello: 4000,
   unknownVersion: 4001,
 } as const;

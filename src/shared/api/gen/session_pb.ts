@@ -2,8 +2,32 @@
 // @generated from file session.proto (package edgetcd.session, syntax proto3)
 /* eslint-disable */
 
-// Many operations over one WebSocket: /v3/session. Each message of the socket is a frame with any
-// number of operations or responses. docs/reference/protocols.md describes the protocol.
+// Many operations over one WebSocket: /v3/session. docs/reference/protocols.md has the limits, the
+// flow control and the keepalive.
+//
+// Each message of the socket is binary, and holds one ClientFrame or ServerFrame with any number of
+// operations or responses. A frame is accepted or rejected as a whole. Both sides ignore unknown
+// fields.
+//
+//   client                                            server
+//     hello {version 1, token}, put 1, put 2, get 3 ->
+//                                                   <- welcome {version 1, member, leader}
+//                                                   <- response 3
+//                                                   <- response 1, response 2
+//     watch 4, received 412                         ->
+//                                                   <- response 4 (more follow), ...
+//
+// A client closes with 1000. The server closes with these codes:
+//
+//   1002  A malformed frame, an id that is already open, an unknown action for an open id, or more
+//         bytes reported than were sent. The client has a bug.
+//   1003  A text message other than `ping`. The client has a bug.
+//   1009  A frame is too large. Send smaller frames.
+//   1012  The member is stopping, or its object was replaced during a call. Reconnect, possibly to
+//         another member.
+//   1013  Too many sessions, too many early frames, or the client is not reading. Retry later.
+//   4000  The first frame has no `hello`. The client has a bug.
+//   4001  The version is unsupported. The close reason lists the supported ones.
 
 import "../protobuf/text_encoding.ts";
 import { fileDesc } from "../protobuf/file_descriptor.ts";
@@ -24,7 +48,8 @@ export const file_session: GenFile = /*@__PURE__*/
  */
 export type ClientFrame = Message<"edgetcd.session.ClientFrame"> & {
   /**
-   * Required in the first frame. In a later frame it replaces the token.
+   * Required in the first frame, which may already have operations. In a later frame it replaces
+   * the token.
    *
    * @generated from field: edgetcd.session.Hello hello = 1;
    */
@@ -92,7 +117,18 @@ export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
   messageDesc(file_session, 1);
 
 /**
- * A call, or the next request of a stream.
+ * A call, or the next request of a stream:
+ *
+ *   method  action  meaning
+ *   set     SEND    starts a call or a stream, with its first request
+ *   set     FINISH  the same, and no more requests follow; this makes no difference for a call
+ *   set     REPEAT  the same, for a retried write
+ *   absent  SEND    the next request on the open stream with this id
+ *   absent  FINISH  no more requests follow on the stream
+ *   absent  CANCEL  no more responses follow, and the id is free
+ *
+ * An operation fails on its own, without closing the session, if its method is unknown, its request
+ * is malformed or too large, too many operations are open, or its stream is not open.
  *
  * @generated from message edgetcd.session.Operation
  */
@@ -191,7 +227,7 @@ export const FreshnessSchema: GenMessage<Freshness> = /*@__PURE__*/
   messageDesc(file_session, 3);
 
 /**
- * A frame from the server.
+ * A frame from the server. Responses that become ready together share a frame of up to 256 KiB.
  *
  * @generated from message edgetcd.session.ServerFrame
  */
@@ -266,6 +302,13 @@ export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
   messageDesc(file_session, 5);
 
 /**
+ * A response without a message or a failure ends its stream.
+ *
+ * If the hello sets takes_pieces, a response over 2 MiB arrives in pieces. This saves the member's
+ * memory, and some WebSocket clients reject larger messages. All pieces but the last have is_piece,
+ * and their concatenation is the message. For a very large response, the server sends the next
+ * piece while less than 2 MiB is unread. A failure can end the sequence early.
+ *
  * @generated from message edgetcd.session.Answer
  */
 export type Answer = Message<"edgetcd.session.Answer"> & {
@@ -395,6 +438,7 @@ export enum Action {
 
   /**
    * Cancels the operation. No response follows, but the server may still complete its work.
+   * A waiting lock or campaign leaves the queue.
    *
    * @generated from enum value: CANCEL = 2;
    */
