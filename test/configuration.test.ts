@@ -27,13 +27,6 @@ function tableOf(heading: string): string[][] {
   );
 }
 
-/** One row for each variable of a table whose rows list several, in the order of their names. */
-function byVariable(rows: readonly (readonly string[])[]): string[][] {
-  return rows
-    .flatMap(([names = '', ...rest]) => (names.match(/\w+/g) ?? []).map((name) => [name, ...rest]))
-    .sort();
-}
-
 /** The variables in the interfaces of the code. */
 function declared(): string[] {
   const folders = [
@@ -97,19 +90,6 @@ describe('docs/reference/configuration.md', () => {
 
   it('matches the variables that the log does not call unknown', () => {
     expect(OWN_VARIABLES).toEqual(declared().filter((name) => name.startsWith('EDGETCD_')));
-  });
-
-  it('lists the variables with one possible value', () => {
-    const rows = Object.entries(FIXED_VALUES).map(([name, [value, reason]]) => [
-      name,
-      value === '' ? '(not set)' : value,
-      reason,
-    ]);
-    expect(byVariable(tableOf('Fixed values'))).toEqual(rows.sort());
-  });
-
-  it('lists the variables without effect', () => {
-    expect(byVariable(tableOf('Ignored variables'))).toEqual(Object.entries(NO_EFFECT).sort());
   });
 });
 

@@ -89,7 +89,7 @@ export const MEMBER: Command = {
   notes: [
     'Each flag --a-b is also the variable ETCD_A_B and the key a-b of a configuration file. A flag',
     "together with its variable is an error. etcd's other flags are errors, or have no effect, and the",
-    'log says why. docs/reference/configuration.md lists all of them.',
+    'log says why. docs/reference/configuration.md lists the supported ones.',
     '',
     'PEER_SECRET or --peer-trusted-ca-file authenticates the members of a cluster to each other. A',
     'member that listens beyond loopback serves no client until authentication is on, unless it',
