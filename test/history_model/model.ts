@@ -7,7 +7,8 @@ import { Account, RECORD, type Releases, type Version } from './account.ts';
  * An owner changes the members of a cluster, its list and its release, while objects lose their
  * databases and the record stalls. Visitors count:
  *
- * - While any member has the data, each count is higher than the last, and no object serves less.
+ * - While any member has the data, each count is higher than the last, and no object serves less,
+ *   so no object has founded another cluster (M7).
  * - While a majority has it, visits succeed.
  * - A restore ends each run, whatever is lost by then.
  */

@@ -8,6 +8,11 @@ import { type Entry, EntryKind, type Message } from './message.ts';
 const SILENCE_MS = 125;
 const options = { leaderSilenceMs: SILENCE_MS };
 
+/**
+ * Followers that commit without their leader (R11). In the simulator, the checkers of the log and
+ * of the reads cover such entries like any others.
+ */
+
 /** Member 1 has sent the entry `a` to the members that hear it, and sends and hears no more. */
 function stalled(size = 3, hears = (_member: number) => true): TestNetwork {
   const net = TestNetwork.ofVoters(size, options);

@@ -7,7 +7,7 @@ export function isMajority(members: readonly MemberId[], has: (id: MemberId) => 
 
 /**
  * Whether the members are a quorum: a majority of each half in a joint configuration. Independent
- * of src/server/raft/quorum.ts, which it verifies.
+ * of src/server/raft/quorum.ts, which it verifies. A learner is in neither half (M3).
  */
 export function isQuorum(
   { voters, votersOutgoing }: ConfState,

@@ -27,7 +27,7 @@ const OPEN_END = new Uint8Array([0]);
 /** The watch id of a response that concerns the whole stream. */
 const WHOLE_STREAM = -1n;
 
-/** Clients that watch several ranges each, over successive streams. */
+/** Clients that watch several ranges each, over successive streams, and resume them (W6). */
 export class WatchWorkload implements Workload {
   readonly #watchers: Watcher[];
 

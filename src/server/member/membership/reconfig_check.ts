@@ -15,7 +15,7 @@ import type { MemberEnvironment } from '../environment.ts';
 import { idFromUint64 } from '../identity.ts';
 import type { Node } from '../raft_node/node.ts';
 
-/** A learner may be promoted when it has this share of the leader's log. */
+/** A learner may be promoted when it has this share of the leader's log (M4). */
 const IN_SYNC = 0.9;
 
 /** How often the leader looks for the responses of its peers. */
