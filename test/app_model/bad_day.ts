@@ -17,7 +17,8 @@ type Orders = Record<string, string | undefined>;
 
 /**
  * An app damages its orders in a store that has no room for a second copy of them. The command that
- * recovers them is interrupted while the app goes on, and is then repeated.
+ * recovers them is interrupted while the app goes on, and is then repeated. All deleted data must
+ * then be back, and an undo must have kept the app's changes.
  * @returns the fault, or null
  */
 export async function runBadDay(product: Product, seed: number): Promise<string | null> {

@@ -217,7 +217,17 @@ const EVENTS: Record<string, Step> = {
 
 const STEPS = 36;
 
-/** Runs the program of a seed in both modes, and its bad day. @returns its first fault, or null */
+/**
+ * Runs the program of a seed through the client, the adapters and the command line. Its steps are
+ * writes, time, restarts, a full quota, level changes, undo, restore, export, import, mirrors,
+ * copies and backups in both formats, some as a limited user. The source and every copy must read
+ * as the plain maps of model.ts predict.
+ *
+ * The program runs twice: on one member that never sleeps, and on one or three that are evicted
+ * after every step, or lose their leader. Keys and events must agree. At the end, both must compact
+ * and save a backup without a request. The seed's bad day follows.
+ * @returns its first fault, or null
+ */
 export async function runProgram(product: Product, seed: number): Promise<string | null> {
   const seen: string[][] = [];
   for (const mode of ['awake', 'sleeping'] satisfies Mode[]) {

@@ -7,7 +7,8 @@ import { type Shape, World } from '../support/state/cost/world.ts';
 
 /**
  * The budget bounds one event, so work that is sixteen times too large passes in sixteen slices.
- * These tests bound whole requests: see support/state/cost/bounds.ts.
+ * These tests bound whole requests: see support/state/cost/bounds.ts. A seed draws the store, and a
+ * member that is warm, cold or just restored.
  */
 
 const SEEDS = Number(process.env['COST_SEEDS'] ?? cases(50));

@@ -9,7 +9,13 @@ import { FROM, GUARDED, OWNER, pageOf, type Send, start, TO } from '../support/t
 import { OPERATOR_TOKEN } from '../support/testing/site.ts';
 import type { StaleKV } from '../support/testing/stale_kv.ts';
 
-/** The binding, the route and the command of a move. test/package/move_from_kv.ts has workerd. */
+/**
+ * The binding, the route and the command of a move. One model runs `kv copy` in both directions
+ * against a Workers KV with reads up to a minute old, with failed writes and interrupted runs. A
+ * second model draws an owner's slips: an early switch, two namespaces, a restore, and bursts of
+ * writes to one key. test/package/move_from_kv.ts follows the guide in workerd, and
+ * test/upgrade/kv_move.test.ts upgrades the Worker in each phase of a move.
+ */
 
 const namesOf = (count: number) => Array.from({ length: count }, (_, i) => `k${i}`);
 

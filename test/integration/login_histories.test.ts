@@ -13,6 +13,11 @@ import {
 import { textOf } from '../owner_model/machine.ts';
 
 /**
+ * The properties of the rule for a command's target, after all histories of up to three logins or
+ * moves. They cover unrelated projects, namesakes, a clone and a monorepo, with and without git.
+ * The three rules of `--here` are checked after all histories of two steps, and nightly after every
+ * 13th of three. login_folders.test.ts has moved files, copies and shallow clones with real git.
+ *
  * The rule does not know whether a command reads or writes. owner_commands.test.ts shows that both
  * follow it.
  */

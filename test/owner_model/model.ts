@@ -7,7 +7,8 @@ import { type Product, type Typing, type Worker, World } from './world.ts';
 /**
  * An owner with two projects types random commands of the manual, edits the settings, and pastes
  * what the commands have printed. Only the cluster that the owner means may change, and a command
- * that exits with 0 must have done its work.
+ * that exits with 0 must have done its work. The projects are staging and production, with one
+ * bucket, tenants, and a dev server that starts and stops.
  */
 
 const STEPS = 14;

@@ -1,6 +1,11 @@
 import { intBetween, seededPrng } from '../../src/shared/lib/prng.ts';
 
-/** A drawn script of an owner, and the cluster that the owner means by each of its commands. */
+/**
+ * A drawn script of an owner, and the cluster that the owner means by each of its commands. The
+ * owner logs in, with the earlier release or the later one, and works in a monorepo, a project, its
+ * clone and a folder without a project. Folders move, and `edgetcd dev` starts, stops and loses its
+ * data. A request to any port that the model has not opened is answered in memory (world.ts).
+ */
 
 /** What the owner works on: a monorepo, a blog, or neither. */
 type Work = 'store' | 'blog' | 'none';

@@ -64,7 +64,17 @@ function checkGrowth({ months }: Year, days: number): void {
   if (grown.length > 0) throw new Error(`grown: ${grown.map((name) => COLUMNS[name]).join(', ')}`);
 }
 
-/** `npm run year`: an app runs for a year without an operator. @returns the exit code */
+/**
+ * `npm run year`: an app runs for a year without an operator, on the platform and the clock of
+ * `edgetcd/testing`. Each day has logins, rate limits, a cache, presence, deploys, a reset and a
+ * job under a lock. The settings are the defaults, except for a root password and a small quota.
+ *
+ * The run fails if a call fails, if a key, a lock or a presence ends early or late, or if a figure
+ * has grown beyond the noise. The seed fixes what the app does and when, but not the members' own
+ * random numbers. The bill comes from the members' meter, which test/e2e/meter.test.ts compares
+ * with the same meter in workerd.
+ * @returns the exit code
+ */
 async function main({ seed, days, shapes, checkout }: ReturnType<typeof readOptions>) {
   const product = await loadProduct(checkout);
   let exitCode = 0;

@@ -18,6 +18,9 @@ interface Waiting extends Waiter {
  * Runs reads within the budget of their event, and the rest of them in slices. Those run one after
  * the other, so that only one unfinished response grows in memory. Between two slices, the reads
  * that arrive share one more; beyond it, only short ones pass the backlog. All work is in slices.
+ *
+ * A read begins on arrival, because most are short, and keeps its progress when it must wait. Once
+ * the waiting reads hold `begunReadsSlicesMax` of results, a further one drops its beginning.
  */
 export class LongReads {
   readonly #environment: Environment;

@@ -29,7 +29,8 @@ export interface LineRules {
 }
 
 /**
- * The calls that wait for one thing. It has the rules of overload:
+ * The calls that wait for one thing. It has the rules of overload, which use only the time that a
+ * call has waited, and no estimate of its cost:
  *
  * - A call that exceeds the bounds is refused. Urgent ones have spare places, and go first.
  * - A call ends when its caller has left or its deadline has passed.
