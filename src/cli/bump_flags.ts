@@ -8,7 +8,7 @@ export const BUMP_FLAGS: readonly Flag[] = [
   {
     flag: 'bump-revision',
     value: '<count>',
-    meaning: 'Raise the revision past what clients have seen; with --mark-compacted',
+    meaning: 'Raise the revision of the file by so much; with --mark-compacted',
     fallback: '0',
   },
   {

@@ -1,6 +1,9 @@
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
+import { backupName } from '../../src/shared/api/backup/backup.ts';
+import { BUMP_REVISION, RESTORED_REVISION_MAX } from '../../src/shared/config/restore.ts';
 import { must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { runHere, scratchDirectory } from '../support/cli/run.ts';
 import { sped } from '../support/testing/backups.ts';
 import { fakeBucket, withDigests } from '../support/testing/bucket.ts';
@@ -102,7 +105,7 @@ describe.each([1, 3])('a restore of %i members', (members) => {
     expect(await shop.get()).toBe('unsaved');
 
     const output = await shop.restore('--backup', 'latest', '--bump-revision', '5');
-    expect(output.split('have stopped')[0]).toMatch(told);
+    expect(output.split(/ha(?:s|ve) stopped/)[0]).toMatch(told);
     await shop.clock.advance(10_000);
     const after = lastIn(bucket);
     expect([await shop.get(), after === before]).toEqual(['saved', false]);
@@ -117,6 +120,128 @@ describe.each([1, 3])('a restore of %i members', (members) => {
       must(/undo: edgetcd restore --backup=(\S+)/.exec(output)?.[1], 'the way back'),
     );
     expect(await shop.get()).toBe('unsaved');
+  });
+});
+
+describe('a restore counts from the highest revision in the bucket', () => {
+  /** Restores a backup, and writes until the bucket has a later one. */
+  async function restoreAndGoOn(shop: Worker, bucket: Bucket, cluster: string) {
+    const target = cluster ? ['--cluster', cluster] : [];
+    const file = join(scratchDirectory(), 'backup.db');
+    await shop.put('old', cluster);
+    await shop.clock.advance(HOUR_MS);
+    const backup = lastIn(bucket, cluster);
+    expect(await shop.run('snapshot', file, ...target)).toMatchObject({ code: 0 });
+    await shop.restore('--backup', backup, ...target);
+    for (const value of ['a', 'b']) await shop.put(value, cluster);
+    const { revision: seen } = await shop.put('last', cluster);
+    await shop.clock.advance(DAY_MS + HOUR_MS);
+    return { seen, backup: ['--backup', backup, ...target], file: ['--snapshot', file, ...target] };
+  }
+
+  it.each([
+    ['backup', ''],
+    ['file', ''],
+    ['backup', 'room'],
+    ['file', 'room'],
+  ] as const)('of a lost Worker, for an older %s of the cluster "%s"', async (source, cluster) => {
+    const bucket = fakeBucket();
+    let earlier: Awaited<ReturnType<typeof restoreAndGoOn>>;
+    {
+      await using lost = new Worker('shop', bucket);
+      earlier = await restoreAndGoOn(lost, bucket, cluster);
+    }
+    await using shop = new Worker('shop-again', bucket);
+    await shop.put('of a visitor', cluster);
+    await shop.restore(...earlier[source]);
+    expect(await shop.get(cluster)).toBe('old');
+    expect((await shop.put('next', cluster)).revision).toBe(earlier.seen + BUMP_REVISION + 1);
+  });
+
+  it('of a deleted cluster of that name', async () => {
+    const bucket = fakeBucket();
+    await using shop = new Worker('shop', bucket);
+    const { seen, backup } = await restoreAndGoOn(shop, bucket, 'room');
+    await shop.hurry(shop.clusters.delete('room'));
+    await shop.clock.advance(HOUR_MS);
+    await shop.hurry(shop.clusters.create('room'));
+    await shop.restore(...backup);
+    expect((await shop.put('next', 'room')).revision).toBe(seen + BUMP_REVISION + 1);
+  });
+
+  it('with --all, where only a replaced state has it', async () => {
+    const bucket = fakeBucket();
+    {
+      await using lost = new Worker('shop', bucket);
+      for (const cluster of ['', 'room']) await lost.put('old', cluster);
+      await lost.clock.advance(HOUR_MS);
+    }
+    bucket.names.add(backupName('edgetcd', 0, 'r7000-0', '', 'replaced'));
+    bucket.names.add(backupName('edgetcd/clusters/room', 0, 'r500-0', '', 'replaced'));
+    await using shop = new Worker('shop-again', bucket);
+    await shop.clock.advance(DAY_MS);
+    await shop.restore('--all', '--bump-revision', '10');
+    expect((await shop.put('next')).revision).toBe(7_011);
+    expect((await shop.put('next', 'room')).revision).toBe(511);
+  });
+
+  it('but neither a bucket that fails nor a revision at the limit prevents it', async () => {
+    const bucket = fakeBucket();
+    await using shop = new Worker('shop', bucket);
+    const { file } = await restoreAndGoOn(shop, bucket, '');
+    const extreme = backupName('edgetcd', 0, `r${RESTORED_REVISION_MAX}-0`, '', 'replaced');
+    bucket.names.add(extreme);
+    const warns = (text: string) => ({ code: 0, errors: expect.stringContaining(text) });
+    expect(await shop.run('restore', ...file)).toMatchObject(warns(`not count from ${extreme}`));
+    await shop.clock.advance(HOUR_MS);
+    const { revision } = await shop.put('unsaved');
+    vi.spyOn(bucket.bucket, 'list').mockRejectedValueOnce(new Error('list: denied (10003)'));
+    expect(await shop.run('restore', ...file)).toMatchObject(warns('not count from the backups'));
+    expect((await shop.put('next')).revision).toBe(revision + BUMP_REVISION + 1);
+  });
+});
+
+describe('a dry run names the prefixes whose leases end', () => {
+  async function hold(shop: Worker, name: string, cluster = ''): Promise<void> {
+    const etcd = shop.at(cluster);
+    const { ID: lease } = await shop.hurry(etcd.call('/v3/lease/grant', { TTL: 864_000 }));
+    await shop.hurry(etcd.call('/v3/lock/lock', { name: utf8(name), lease }));
+  }
+
+  it('in a backup of the bucket, which the command does not fetch for a script', async () => {
+    const bucket = fakeBucket();
+    await using shop = new Worker('shop', bucket);
+    await hold(shop, 'jobs/nightly');
+    await shop.clock.advance(HOUR_MS / 4);
+    const backup = ['--backup', lastIn(bucket)];
+    expect(await shop.restore(...backup, '--dry-run')).toContain('prefixes:\n  "jobs/nightly/"\n');
+    const get = vi.spyOn(bucket.bucket, 'get').mockRejectedValueOnce(new Error('denied (10003)'));
+    expect(await shop.restore(...backup, '--dry-run')).toMatch(/prefixes are unknown: .*denied/);
+    get.mockClear();
+    const { output, errors } = await shop.run('restore', ...backup);
+    expect(output).toContain('has ended 1 lease');
+    expect(errors).toMatch(/--dry-run names the prefixes\nFirst stop all work/);
+    // A member reads a range at a time.
+    expect(get.mock.calls.filter(([, options]) => !options?.range)).toEqual([]);
+  });
+
+  it('in each cluster of a lost Worker, also in the bucket of a jurisdiction', async () => {
+    const [bucket, variables] = [fakeBucket(), { BACKUPS_EU: fakeBucket().bucket }];
+    {
+      await using lost = new Worker('shop', bucket, variables);
+      await lost.hurry(lost.clusters.create('eu', { jurisdiction: 'eu' }));
+      for (const cluster of ['', 'eu', 'room']) await hold(lost, `of ${cluster}`, cluster);
+      await lost.put('no lock', 'plain');
+      await lost.clock.advance(HOUR_MS / 4);
+    }
+    await using shop = new Worker('shop-again', bucket, variables);
+    await shop.clock.advance(DAY_MS);
+    const plan = await shop.restore('--all', '--dry-run');
+    expect(plan.match(/^\S+ +".*"$/gm)?.sort()).toEqual([
+      '(default):   "of /"',
+      'eu:   "of eu/"',
+      'room:   "of room/"',
+    ]);
   });
 });
 

@@ -10,6 +10,7 @@ import { FORMATS, SNAPSHOT_FLAGS } from '../global_flags.ts';
 import { shellWord } from '../shell_word.ts';
 import { lossNotice } from '../snapshot/loss_notice.ts';
 import { openSnapshot } from '../snapshot/open_snapshot.ts';
+import { placesNotice, STOP_HOLDERS } from '../snapshot/places_notice.ts';
 import { type MemberRestore, prepareMember } from '../snapshot/prepare_member.ts';
 import type { ClientFlag } from '../spelling.ts';
 import type { Task } from '../task.ts';
@@ -58,9 +59,12 @@ export const commands: Commands = {
 async function restore(task: Task): Promise<void> {
   const options = readOptions(task);
   const snapshot = openSnapshot(options.snapshot, options.skipHashCheck);
+  let places: readonly string[] = [];
   try {
     // Reading a file of etcd converts it, and so validates that a member can store all of it.
     for (const _ of snapshot.chunks());
+    if (options.bumpRevision > 0)
+      places = [...(await placesNotice(snapshot.chunks())), STOP_HOLDERS];
   } finally {
     snapshot.close();
   }
@@ -68,7 +72,8 @@ async function restore(task: Task): Promise<void> {
   const { name, dataDir, bumpRevision } = options;
   const flags = [...(name === null ? [] : ['--name', name]), '--data-dir', dataDir];
   task.out.line(`${options.snapshot}: ${snapshot.title}`);
-  for (const line of lossNotice(snapshot, bumpRevision)) task.out.line(line);
+  for (const line of [...lossNotice(snapshot, bumpRevision, 'directory'), ...places])
+    task.out.line(line);
   task.out.line(`Start the member with its URLs and ${flags.map(shellWord).join(' ')}`);
 }
 

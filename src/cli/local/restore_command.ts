@@ -15,6 +15,7 @@ import { SNAPSHOT_FLAGS } from '../global_flags.ts';
 import { shellWord } from '../shell_word.ts';
 import { lossNotice } from '../snapshot/loss_notice.ts';
 import { openSnapshot } from '../snapshot/open_snapshot.ts';
+import { placesNotice, STOP_HOLDERS } from '../snapshot/places_notice.ts';
 import type { RestoreOptions } from '../snapshot/restore_cluster.ts';
 
 const COMMAND: Command = {
@@ -69,11 +70,15 @@ async function run(argv: readonly string[]): Promise<void> {
   const snapshot = openSnapshot(options.snapshot, options.skipHashCheck);
   try {
     console.line(`${options.snapshot}: ${snapshot.title}`);
+    if (options.bumpRevision > 0) {
+      for (const line of await placesNotice(snapshot.chunks())) console.line(line);
+      console.warning(STOP_HOLDERS);
+    }
     await restoreCluster(snapshot, options, restoreCommand(options), console);
   } finally {
     snapshot.close();
   }
-  for (const line of lossNotice(snapshot, options.bumpRevision)) console.line(line);
+  for (const line of lossNotice(snapshot, options.bumpRevision, 'directory')) console.line(line);
   console.line(`${options.size} members begin with it; start them with`);
   console.line(`npm start -- --data-dir ${shellWord(options.dataDir)}`);
 }

@@ -13,6 +13,7 @@ import type {
   RestoredMember,
   RestoreStatus,
 } from '../../shared/api/backup/restore_step.ts';
+import { SnapshotStream } from '../../shared/api/backup/snapshot_stream.ts';
 import { clusterUrl, isClusterUrl } from '../../shared/api/clusters/url.ts';
 import { must } from '../../shared/lib/assert.ts';
 
@@ -211,6 +212,12 @@ export class DeploymentClient {
     return Promise.all(this.#endpoints.map((url) => this.#fetch<BackupList>(url, '/backups')));
   }
 
+  /** The same for each endpoint of these members. One list may fail without the others. */
+  backupsAt(members: readonly string[]): Promise<BackupList>[] {
+    const endpoints = new Set(members.map((member) => this.#of(member)));
+    return [...endpoints].map((url) => this.#fetch<BackupList>(url, '/backups'));
+  }
+
   /** A backup of any cluster in the bucket. @throws StartError */
   async backup(name: string): Promise<Backup | undefined> {
     const path = `/backups?${new URLSearchParams({ name })}`;
@@ -227,6 +234,34 @@ export class DeploymentClient {
   content(name: string): Promise<Uint8Array> {
     const path = `/backups?${new URLSearchParams({ name, content: 'true' })}`;
     return this.#fetch(this.#first, path, {}, (response) => buffer(chunksOf(response)));
+  }
+
+  /**
+   * The chunks of a backup of any size.
+   * @param jurisdiction of its bucket, if that is not the cluster's own @throws Error
+   */
+  async *chunks(name: string, jurisdiction?: string): AsyncGenerator<Uint8Array> {
+    const query = { name, content: 'true', ...(jurisdiction && { jurisdiction }) };
+    const url = `${this.#first}/backups?${new URLSearchParams(query)}`;
+    const headers = { authorization: `Bearer ${this.#token}` };
+    const ending = new AbortController();
+    const stall = setTimeout(
+      () => ending.abort(new Error('the download has stalled')),
+      RESPONSE_MS,
+    );
+    try {
+      const response = await this.#send(url, { headers, signal: ending.signal });
+      if (!response.ok) throw await responseError(this.#first, response);
+      const file = new SnapshotStream();
+      for await (const bytes of chunksOf(response)) {
+        stall.refresh();
+        yield* file.push(bytes);
+      }
+      yield* file.finish();
+    } finally {
+      clearTimeout(stall);
+      ending.abort();
+    }
   }
 
   /** All backups in one bucket of the deployment. @throws StartError */

@@ -13,6 +13,8 @@ export interface LostCluster {
   /** Null for the default cluster. */
   readonly name: string | null;
   readonly backup: Backup;
+  /** The jurisdiction whose own bucket has the backup. Absent for the main bucket. */
+  readonly bucket?: string | undefined;
   /** See `BackupOrigin`. */
   readonly options?: { readonly members?: number; readonly locations?: readonly string[] };
   readonly replacedMs?: number;
@@ -41,9 +43,10 @@ type Buckets = Pick<DeploymentClient, 'bucket' | 'content'>;
  */
 export async function findLostWorker(client: Buckets, wanted: string | null): Promise<LostWorker> {
   const main = await client.bucket();
-  const workers = byWorker(
-    main,
-    await Promise.all(main.jurisdictions.map((it) => client.bucket(it))),
+  const pages = await Promise.all(main.jurisdictions.map((it) => client.bucket(it)));
+  const workers = byWorker(main, pages);
+  const buckets = new Map(
+    pages.flatMap(({ backups }, i) => backups.map(({ name }) => [name, main.jurisdictions[i]])),
   );
   const prefix = clusterPath(main.cluster, '');
   const owner = chooseWorker(workers, main, wanted);
@@ -74,7 +77,14 @@ export async function findLostWorker(client: Buckets, wanted: string | null): Pr
       };
       const { options = recorded ?? {}, replacedMs } = backup.origin ?? {};
       const wasRestored = restoredFolders.has(prefix + name);
-      clusters.push({ name, backup, options, wasRestored, replacedMs: replacedMs ?? deletedMs });
+      clusters.push({
+        name,
+        backup,
+        bucket: buckets.get(backup.name),
+        options,
+        wasRestored,
+        replacedMs: replacedMs ?? deletedMs,
+      });
     } else if (deletedMs > (record?.createdMs ?? 0)) deleted.set(name, deletedMs);
     else notices.push(leftOut(name, others));
   }

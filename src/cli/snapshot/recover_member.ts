@@ -9,6 +9,7 @@ import type { RestoredMember } from '../../shared/api/backup/restore_step.ts';
 import { BUMP_REVISION } from '../../shared/config/restore.ts';
 import { lossNotice } from './loss_notice.ts';
 import { openSnapshot } from './open_snapshot.ts';
+import { placesNotice, STOP_HOLDERS } from './places_notice.ts';
 import { newRestoreId, restoreStopped } from './restore_deployment.ts';
 import { saveSurvivor } from './save_snapshot.ts';
 import { withStoppedMembers } from './stopped_members.ts';
@@ -87,9 +88,11 @@ async function force(member: StartingMember): Promise<void> {
       const snapshot = openSnapshot(path, false);
       const replaces = snapshot.info?.cluster;
       const plan = { id: newRestoreId(), members: [self], bumpRevision: BUMP_REVISION, replaces };
+      for (const line of [...(await placesNotice(snapshot.chunks())), STOP_HOLDERS])
+        console.warning(line);
       const restoring = restoreStopped(client, [self.name], snapshot, plan);
       const notices = await restoring.finally(() => snapshot.close());
-      for (const line of [...lossNotice(snapshot, BUMP_REVISION), ...notices])
+      for (const line of [...lossNotice(snapshot, BUMP_REVISION, 'forced'), ...notices])
         console.warning(line);
       console.warning('The old members stop for good when they reach this one. Add new ones');
     });

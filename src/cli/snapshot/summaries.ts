@@ -33,5 +33,6 @@ export async function replacedText(
   const { name, revision, hasBucket } = keeperOf(statuses);
   const data = await client.data(name);
   const fate = hasBucket ? 'which is saved to the bucket if possible' : 'of which no copy is kept';
-  return `replacing ${data ? summaryText(data) : `revision ${revision} or a later one`}, ${fate}`;
+  const vague = `revision ${data?.revision ?? revision} or a later one`;
+  return `replacing ${data && !data.isPartial ? summaryText(data) : vague}, ${fate}`;
 }

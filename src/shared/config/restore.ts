@@ -4,5 +4,8 @@
  */
 export const RESTORED_REVISION_MAX = 2 ** 52;
 
-/** Raises the revision above all that clients of the old cluster may have seen since the backup. */
+/** More than the writes that a cluster is likely to have taken since its last known revision. */
 export const BUMP_REVISION = 1_000_000_000;
+
+/** How many prefixes of ending leases fit on the screen with the question. A dry run lists all. */
+export const SHOWN_PREFIXES_MAX = 20;

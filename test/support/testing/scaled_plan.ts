@@ -1,11 +1,9 @@
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { snapshotBytes } from '../../../src/cli/snapshot/snapshot_bytes.ts';
 import type { Etcd } from '../../../src/client/index.ts';
 import { limits } from '../../../src/shared/config.ts';
-import { runHere, scratchDirectory } from '../cli/run.ts';
+import { runHere } from '../cli/run.ts';
 import { budgetCheck } from '../event_budget.ts';
+import { fileOf } from './backup_file.ts';
 import { type Backup, sped } from './backups.ts';
 import { useRealSqlite } from './real_sqlite.ts';
 import { OPERATOR_TOKEN, type Release, Site } from './site.ts';
@@ -107,10 +105,7 @@ export class ScaledPlan {
   }
 
   restore(backup: Backup, ...flags: string[]): Promise<{ code: number; text: string }> {
-    const path = join(scratchDirectory(), 'backup.db');
-    const pieces = [...snapshotBytes({ chunks: () => backup })];
-    writeFileSync(path, Buffer.concat(pieces.map(({ bytes }) => bytes)));
-    return this.type('restore', '--snapshot', path, '--bump-revision', '0', ...flags);
+    return this.type('restore', '--snapshot', fileOf(backup), '--bump-revision', '0', ...flags);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -23,7 +23,8 @@ type Bindings = Pick<GatewayEnv, 'BACKUPS' | 'MEMBER'>;
 
 /**
  * Serves GET /backups: the backups of the cluster, with `?all` those of all clusters, with `?name=`
- * any one in the bucket, and with `?name=…&content` its bytes.
+ * any one in the bucket, and with `?name=…&content` its bytes. With `all` or `name`,
+ * `?jurisdiction=` chooses another bucket.
  */
 export async function showBackups(
   request: Request,
@@ -39,7 +40,7 @@ export async function showBackups(
   const name = query.text('name');
   const retry = bucketRetry({ setTimer: (callback, ms) => setTimeout(callback, ms) });
   try {
-    if (name !== null) return await retry(() => showOne(bucket, name, query.flag('content')));
+    if (name !== null) return await retry(() => showOne(site, env, query, name));
     return await retry(() =>
       query.flag('all') ? showAll(site, env, query) : showOwn(bucket, site, env),
     );
@@ -68,14 +69,21 @@ async function showOwn(bucket: BackupBucket, site: Deployment, { MEMBER }: Bindi
   return Response.json(list);
 }
 
-/** @throws EtcdError */
-async function showAll({ settings }: Deployment, env: Bindings, query: Parameters) {
-  const { cluster, jurisdiction: own } = settings;
+/** The bucket that the query names, or else that of the cluster. @throws EtcdError */
+function chosenBucket({ settings }: Deployment, env: Bindings, query: Parameters) {
+  const own = settings.jurisdiction;
   const jurisdictions = JURISDICTIONS.filter((each) => each !== own && bucketIn(env, each, own));
-  const [wanted, cursor] = [query.text('jurisdiction'), query.text('cursor')];
+  const wanted = query.text('jurisdiction');
   const jurisdiction = wanted === null ? own : jurisdictions.find((each) => each === wanted);
   const bucket = jurisdiction !== undefined && bucketIn(env, jurisdiction, own);
   if (!bucket) throw query.refusal('jurisdiction', 'has no bucket of its own');
+  return { bucket, jurisdiction, jurisdictions };
+}
+
+/** @throws EtcdError */
+async function showAll(site: Deployment, env: Bindings, query: Parameters) {
+  const { bucket, jurisdiction, jurisdictions } = chosenBucket(site, env, query);
+  const [{ cluster }, cursor] = [site.settings, query.text('cursor')];
   const page: BackupPage = {
     ...(await listPage(bucket, { prefix: `${cluster}/`, ...(cursor && { cursor }) })),
     cluster,
@@ -86,12 +94,14 @@ async function showAll({ settings }: Deployment, env: Bindings, query: Parameter
   return Response.json(page);
 }
 
-async function showOne(bucket: BackupBucket, name: string, withContent: boolean) {
+/** @throws EtcdError */
+async function showOne(site: Deployment, env: Bindings, query: Parameters, name: string) {
+  const { bucket } = chosenBucket(site, env, query);
   // The app may keep other objects in the bucket.
   const page = parseBackupName(name) && (await listPage(bucket, { prefix: name }));
   const backups =
     page?.backups.filter((each) => each.name === name && each.mark !== 'deleted') ?? [];
-  if (!withContent) return Response.json({ backups } satisfies BackupList);
+  if (!query.flag('content')) return Response.json({ backups } satisfies BackupList);
   const object = backups.length > 0 && (await bucket.get(name));
   if (!object) return textError(404, `the bucket has no backup ${name}`);
   return new Response(object.body, { headers: { 'Content-Type': 'application/octet-stream' } });
