@@ -45,13 +45,18 @@ export async function backUp(scene: Scene, directory: string): Promise<Backup> {
   return { name, revision: readSnapshotHead(readFileSync(name)).info.revision };
 }
 
-/** Restores by the commands of the manual. @returns the revision at which the cluster continues */
-export async function restore(site: Site, { name }: Backup): Promise<number> {
+/**
+ * Restores by the commands of the manual. New directories cannot know of an earlier restore of the
+ * backup, so their revision is raised by more each time.
+ * @param count 1 for the first restore of this backup
+ * @returns the revision at which the cluster continues
+ */
+export async function restore(site: Site, { name }: Backup, count: number): Promise<number> {
   const { shape, plan } = site;
   const source = plan.backup === 'bucket' ? '--backup' : '--snapshot';
   const failure =
     plan.backup === 'directory' && shape.restoreOffline
-      ? await shape.restoreOffline(name)
+      ? await shape.restoreOffline(name, count * 1_000_000)
       : await shape.command(['restore', ...site.restoreFlags, source, name]);
   holds(failure === null, 'Y7', () => `the restore fails: ${failure}`);
   await shape.start();

@@ -6,12 +6,12 @@ import { REFUSAL } from '../../src/cli/conditions/invocation.ts';
 import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 import { Violation } from '../sim/violation.ts';
 import { LATE_BATCH } from '../support/error_logs.ts';
-import { backUp, restore } from './backups.ts';
+import { type Backup, backUp, restore } from './backups.ts';
 import { Bounds } from './bounds.ts';
 import { count } from './counting.ts';
 import { CallError } from './doors/door.ts';
 import { EVENT_SCRIPTS } from './events.ts';
-import { attempt } from './patience.ts';
+import { attempt, insist } from './patience.ts';
 import { describePlan, type EventName, MiB, type Plan } from './plan.ts';
 import { Replay } from './replay.ts';
 import { Scene, type Surroundings } from './scene.ts';
@@ -106,14 +106,30 @@ function describe(error: Error | undefined): string {
   return error instanceof Violation ? error.message : String(error?.stack ?? error);
 }
 
-/** The events under load, with a restore where the plan has one, and another at the end. */
+/** The events under load, with the restores of the plan, and two of one backup at the end. */
 async function play(surroundings: Surroundings, directory: string, scenes: Scene[]): Promise<void> {
   const { site, prng, log } = surroundings;
   await site.found();
   let scene = new Scene(surroundings, new Replay());
   scenes.push(scene);
   await scene.allServe();
-  for (const events of splitAtRestores(site.plan.events)) {
+  const goBackTo = async (backup: Backup, count: number) => {
+    await scene.finish();
+    log(`restores revision ${backup.revision}`);
+    const revision = await restore(site, backup, count);
+    scene = new Scene(surroundings, scene.replay.restored(backup.revision, revision));
+    scenes.push(scene);
+    // The contenders from before the backup ask again, and a new one gets a token to compare.
+    for (const lease of scene.replay.endedLeases) {
+      await attempt(scene.workload.lock(scene.client(0), lease));
+    }
+    await insist('a lock', () => scene.workload.lock(scene.client(0)));
+    // Caches may still have the state from before the restore.
+    for (let reads = 0; reads < 10; reads++) await scene.nearReads.read();
+    for (const member of site.members) await scene.readAll(member, revision);
+  };
+  const parts = splitAtRestores(site.plan.events);
+  for (const events of parts) {
     // The last event precedes the recovery, so that no request of the test helps with it.
     const backupAt = intBetween(prng, 0, Math.max(0, events.length - 1));
     const happen = async (some: readonly Exclude<EventName, 'restore'>[]) => {
@@ -129,20 +145,12 @@ async function play(surroundings: Surroundings, directory: string, scenes: Scene
     const backup = await backUp(scene, directory);
     await happen(events.slice(backupAt));
     log('the faults are over');
-    await scene.finish();
-    log(`restores revision ${backup.revision}`);
-    const revision = await restore(site, backup);
-    scene = new Scene(surroundings, scene.replay.restored(backup.revision, revision));
-    scenes.push(scene);
-    // The contenders from before the backup ask again, and so does a new one.
-    for (const lease of [...scene.replay.endedLeases, undefined]) {
-      await attempt(scene.workload.lock(scene.client(0), lease));
-    }
-    // Caches may still have the state from before the restore.
-    for (let count = 0; count < 10; count++) await scene.nearReads.read();
-    for (const member of site.members) await scene.readAll(member, revision);
+    await goBackTo(backup, 1);
+    if (events === parts.at(-1)) await goBackTo(backup, 2);
   }
   await scene.finish();
+  const { highest, beforeRestore } = scene.replay.tokens;
+  log(`the fencing token has risen from ${beforeRestore} to ${highest} across the second restore`);
 }
 
 function underLoad(scene: Scene): Promise<void> {

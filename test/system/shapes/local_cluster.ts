@@ -39,14 +39,14 @@ export class LocalCluster extends Shape {
     this.#signal(member, 'SIGKILL');
   }
 
-  override async restoreOffline(file: string): Promise<string | null> {
+  override async restoreOffline(file: string, bumpRevision: number): Promise<string | null> {
     await this.endAll('SIGTERM');
     rmSync(this.dataDirectory, { recursive: true });
     const { port, plan } = this.options;
     return this.command([
       ...['restore', '--snapshot', file, '--data-dir', this.dataDirectory],
       ...['--port', `${port}`, '--size', `${plan.size}`],
-      ...['--bump-revision', '1000000', '--mark-compacted'],
+      ...['--bump-revision', `${bumpRevision}`, '--mark-compacted'],
     ]);
   }
 

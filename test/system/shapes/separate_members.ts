@@ -53,12 +53,12 @@ export class SeparateMembers extends Shape {
   }
 
   /** Follows etcd's runbook. */
-  override async restoreOffline(file: string): Promise<string | null> {
+  override async restoreOffline(file: string, bumpRevision: number): Promise<string | null> {
     await this.endAll('SIGTERM');
     rmSync(this.dataDirectory, { recursive: true });
     this.#wiped.clear();
     for (const member of this.#members) {
-      const bump = ['--bump-revision', '1000000', '--mark-compacted'];
+      const bump = ['--bump-revision', `${bumpRevision}`, '--mark-compacted'];
       const flags = [...this.#founderFlagsOf(member), ...bump];
       const failure = await this.command(['snapshot', 'restore', file, ...flags]);
       if (failure !== null) return failure;

@@ -66,7 +66,7 @@ export abstract class Shape {
   wipe?(member: number): Promise<void>;
 
   /** Restores into new directories. @returns null, or why it fails. Absent on the platform. */
-  restoreOffline?(file: string): Promise<string | null>;
+  restoreOffline?(file: string, bumpRevision: number): Promise<string | null>;
 
   /** The share of the gateway's calls that the platform fails. Absent without such a platform. */
   setPlatformErrors?(share: number): Promise<void>;
