@@ -17,11 +17,13 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { must } from '../../src/shared/lib/assert.ts';
 import { get, put } from '../e2e/client.ts';
 import { eventually, freeFirstPort, StartedProgram } from '../e2e/cluster.ts';
+import { hasEtcdctl } from '../e2e/etcdctl.ts';
 import { withoutEtcd } from '../e2e/real_etcd.ts';
 import { blocksOf, read } from '../manual/markdown.ts';
 import { inProduction } from '../manual/production.ts';
 import { Account } from './account.ts';
 import { BETTER_AUTH, checkBetterAuth } from './better_auth.ts';
+import { useEtcdctlAtDev } from './etcdctl_at_dev.ts';
 import { checkMoveFromKv, MOVE_TIMEOUT_MS } from './move_from_kv.ts';
 import { Owner } from './owner.ts';
 import { followProduction, withJsonc } from './production.ts';
@@ -305,6 +307,12 @@ describe('the standalone Worker', { timeout: 900_000 }, () => {
     expect(await owner.run('npx edgetcd init')).toContain('has everything it needs');
     await tryLocally(owner, join(owner.project, 'node_modules/.bin/edgetcd'), 'dev');
     await goToProduction(owner);
+  });
+
+  it.skipIf(!hasEtcdctl)('serves etcdctl by dev --grpc-port', async () => {
+    const owner = await ownerOf(install('etcdctl/my-worker', tarball), shell);
+    await createProject(owner);
+    await useEtcdctlAtDev(owner);
   });
 
   it('goes there from a checkout, and survives its loss', { tags: ['nightly'] }, async () => {

@@ -10,7 +10,9 @@ import { httpLimits } from '../../shared/config/http.ts';
 import { wallClock } from '../../shared/lib/timers.ts';
 import type { TlsContext } from '../tls/tls_context.ts';
 
-type SocketOptions = Pick<SocketConstructorOpts, 'onread' | 'allowHalfOpen'>;
+type SocketOptions = Pick<SocketConstructorOpts, 'onread' | 'allowHalfOpen'> & {
+  readonly ALPNProtocols?: string[];
+};
 
 /** Opens a connection to the server of a URL. Every connection of the front to a member is one. */
 export type Dial = (url: URL, options?: SocketOptions) => Socket;

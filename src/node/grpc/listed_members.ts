@@ -13,7 +13,8 @@ export function callersUrl(headers: Headers): string | null {
 
 /**
  * Replaces the client URLs in a response of the service Cluster. Clients such as Vault dial those
- * URLs, and a Worker serves no gRPC. A member that has not started still has none.
+ * URLs, and must stay at the bridge: a Worker serves gRPC only behind Cloudflare's edge. A member
+ * that has not started still has none.
  */
 export function withClientUrl(
   output: DescMessage,
