@@ -12,9 +12,15 @@ import {
 import { type Caller, NOBODY } from '../../../shared/api/auth/caller.ts';
 import { ERRORS, type ErrorName } from '../../../shared/api/errors/error.ts';
 import { type Command, DowngradeInfoSetSchema } from '../../../shared/api/gen/command_pb.ts';
-import { AlarmRequestSchema, LeaseGrantRequestSchema } from '../../../shared/api/gen/rpc_pb.ts';
+import {
+  AlarmRequestSchema,
+  Compare_CompareTarget,
+  CompareSchema,
+  LeaseGrantRequestSchema,
+} from '../../../shared/api/gen/rpc_pb.ts';
 import { idempotencyLimits } from '../../../shared/config/idempotency.ts';
 import { must } from '../../../shared/lib/assert.ts';
+import { utf8 } from '../../../shared/lib/bytes.ts';
 import { ALL_KEYS } from '../mvcc/key_range.ts';
 import { installBackup, receiveBackup } from '../restore.ts';
 import { StateMachine } from '../state_machine.ts';
@@ -27,6 +33,11 @@ const { keepMs, doubtMs } = idempotencyLimits;
 const NOW_MS = 1_700_000_000_000;
 const BYTES_MAX = 32 * 1024;
 const COUNT: Request = { case: 'increment', value: increment('n') };
+const LOCK_IS_FREE = create(CompareSchema, {
+  key: utf8('lock'),
+  target: Compare_CompareTarget.CREATE,
+  targetUnion: { case: 'createRevision', value: 0n },
+});
 const grant = (ID: bigint) => create(LeaseGrantRequestSchema, { ID, TTL: 60n });
 
 let member: Guarded;
@@ -122,7 +133,10 @@ describe('a write with an idempotency key', () => {
     const repeat = (key: string, since: number) =>
       send(key, COUNT, { since, as: member.as('ann') });
     expect(repeat('k', 1)).toBe(error('idempotencyKeyForgotten'));
-    expect(repeat('later', member.machine.revision)).toMatchObject(counted(2));
+    // A write without a user may have failed its comparison at this very revision.
+    expect(repeat('later', member.machine.revision)).toBe(error('idempotencyKeyForgotten'));
+    send('other', COUNT, { as: member.as('ann') });
+    expect(repeat('later', member.machine.revision)).toMatchObject(counted(3));
   });
 
   it('counts for ten minutes, and then leaves the rows', () => {
@@ -167,6 +181,24 @@ describe('a write with an idempotency key', () => {
     // These repeats prove that their first attempt came after all dropped keys.
     expect(send('recent', COUNT, { since: member.machine.revision - 9 })).toMatchObject(counted(2));
     expect(send('calm', COUNT, { since, afterMs: doubtMs + 1 })).toMatchObject(counted(3));
+  });
+
+  it.each<[string, Request]>([
+    [
+      'failed comparison',
+      { case: 'txn', value: txn({ compare: [LOCK_IS_FREE], success: [ops.put('lock')] }) },
+    ],
+    ['deletion of nothing', { case: 'deleteRange', value: deleteRange('absent') }],
+    ['refused increment', { case: 'increment', value: increment('n', { by: -1n, min: 0n }) }],
+  ])('does not repeat a dropped %s, which has changed nothing', (_, request) => {
+    member.put('lock', 'holder');
+    const since = member.machine.revision;
+    for (let i = 0; i < 2_000; i++) send(`poll ${i}`, request);
+    expect(member.machine.revision).toBe(since);
+    member.apply({ case: 'deleteRange', value: deleteRange('lock') });
+    member.put('absent', '');
+    member.put('n', '1');
+    expect(send('poll 0', request, { since })).toBe(error('idempotencyKeyForgotten'));
   });
 
   it('does not trust a revision that its client has seen before a restore', () => {
