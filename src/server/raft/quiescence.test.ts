@@ -6,6 +6,7 @@ import {
   TestNetwork,
 } from '../../../test/support/raft/cluster.ts';
 import { append, B, logOfTerms, ME, Solo } from '../../../test/support/raft/solo.ts';
+import { sleepLimits } from '../../shared/config/sleep.ts';
 import { votersOnly } from './configuration.ts';
 
 const QUIET_MS = 3_000;
@@ -120,6 +121,68 @@ describe('a quiescent group wakes up', () => {
     net.advance(10 * QUIET_MS);
     expect(net.leader?.raft.status.term).toBe(1);
     expect(count(net, 10 * ELECTION_MS)).toBe(0);
+  });
+});
+
+describe('a group with short wakes', () => {
+  const BRIEF_MS = 50;
+
+  function sleeping(debtMs: number): TestNetwork {
+    const options = { briefWakeMs: () => BRIEF_MS, sleepDebtMsMax: () => debtMs };
+    const net = TestNetwork.ofVoters(3, { quiesceAfterMs: 5_000, ...options });
+    net.elect(1);
+    net.advance(60_000);
+    return net;
+  }
+
+  /** A keepalive is a read that wakes the group. @returns whether it has found the group asleep */
+  function keepAlive(net: TestNetwork): boolean {
+    const { quiescent } = net.member(1).raft.status;
+    net.member(1).step({ type: 'read', id: net.nowMs, need: 'wake' });
+    net.deliver();
+    return quiescent;
+  }
+
+  /** @returns how often the last of twenty rounds of keepalives wakes the group */
+  function wakesInRound(net: TestNetwork, pausesMs: readonly number[], roundMs: number): number {
+    const restMs = roundMs - pausesMs.reduce((sum, ms) => sum + ms, 0);
+    let wakes = 0;
+    for (let round = 0; round < 20; round++) {
+      wakes = 0;
+      for (const ms of [...pausesMs, restMs]) {
+        wakes += Number(keepAlive(net));
+        net.advance(ms);
+      }
+    }
+    return wakes;
+  }
+
+  test.each([[[150, 150]], [[450, 450]], [[100, 700]], [[400]], [[300, 300, 300]]])(
+    'stays awake if a long sleep cannot pay for the short ones of %j ms',
+    (pausesMs) => {
+      expect(wakesInRound(sleeping(0), pausesMs, 3_333)).toBeGreaterThan(1);
+      expect(wakesInRound(sleeping(sleepLimits.sleepDebtMsMax), pausesMs, 3_333)).toBe(0);
+    },
+  );
+
+  test('sleeps between sparse keepalives, also after close ones', () => {
+    const net = sleeping(sleepLimits.sleepDebtMsMax);
+    expect(wakesInRound(net, [], 3_333)).toBe(1);
+    wakesInRound(net, [450, 450], 3_333);
+    expect(wakesInRound(net, [450, 450], 20_000)).toBeGreaterThan(0);
+    expect(wakesInRound(net, [], 3_333)).toBe(1);
+    keepAlive(net);
+    net.advance(2 * BRIEF_MS);
+    expect(net.member(1).raft.status.quiescent).toBe(true);
+  });
+
+  test('sends no heartbeat right after the round of a read', () => {
+    const net = sleeping(0);
+    const pauseMs = BRIEF_MS - 10;
+    for (let ms = 0; ms < 2 * HEARTBEAT_MS; ms += pauseMs) {
+      keepAlive(net);
+      expect(count(net, pauseMs)).toBe(0);
+    }
   });
 });
 
