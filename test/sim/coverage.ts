@@ -135,6 +135,7 @@ export const SLEEP_KINDS = [
   'evictionsInARest',
   'readsInSleep',
   'earlyVoteRequests',
+  'leadersLostInARest',
 ] as const;
 
 const ALL_KINDS = [

@@ -121,9 +121,29 @@ describe('the watchdog of a follower that has been awake for long', () => {
     ['with timers, beside a watcher', {}, { ...KEEPS_TIMERS, ...WATCHED }, watchdogMs],
   ])('%s', (_, times, options, intervalMs) => {
     const { environment, scheduler } = scheduled(times, options);
-    environment.advance(watchdogMs);
+    environment.advance(7 * restWatchdogMs);
     scheduler.alarmCleared();
-    expect(environment.wakeupMs).toBe(environment.timeMs + intervalMs);
+    // A follower that may rest rounds the time down to its phase.
+    const earlyMs = options.mayRest() ? intervalMs % restWatchdogMs : 0;
+    expect(environment.wakeupMs).toBe(environment.timeMs + intervalMs - earlyMs);
+  });
+
+  it.each([
+    ['alone', {}, {}, watchdogMs],
+    ['beside a lease', { leaseExpiry: 0 }, {}, restWatchdogMs],
+    ['beside a watcher', {}, WATCHED, restWatchdogMs],
+    ['beside a node of v2 that expires soon', { v2Expiry: watchdogMs + 9_000 }, {}, 11_000],
+  ])('rings in time and in its own phase, %s', (_, times, options, latestMs) => {
+    for (const phase of [0, 1 / 5, 1 / 3, 2 / 3]) {
+      const own = { ...RESTS, ...options, restPhase: () => phase };
+      const { environment, scheduler } = scheduled(times, own);
+      environment.advance(watchdogMs);
+      scheduler.alarmCleared();
+      const atMs = environment.wakeupMs ?? Number.NaN;
+      expect(atMs % restWatchdogMs).toBe(Math.floor(phase * restWatchdogMs));
+      expect(atMs - environment.timeMs).toBeLessThanOrEqual(latestMs);
+      expect(atMs - environment.timeMs).toBeGreaterThan(latestMs - restWatchdogMs);
+    }
   });
 
   it('is set without a tick if a snapshot brings a lease', async () => {
@@ -140,7 +160,7 @@ describe('the watchdog of a follower that has been awake for long', () => {
   it.each(['begins to rest', 'gets a watcher'])('is set without a tick if it %s', async (event) => {
     let isWatched = false;
     const { environment, scheduler } = scheduled({}, { ...RESTS, isWatched: () => isWatched });
-    environment.advance(watchdogMs);
+    environment.advance(7 * restWatchdogMs);
     scheduler.alarmCleared();
     scheduler.rested(event === 'gets a watcher');
     await environment.pass(0);

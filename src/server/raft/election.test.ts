@@ -407,3 +407,23 @@ describe('a single voter', () => {
     expect(solo.member.deadlineMs).toBeNull();
   });
 });
+
+describe('a follower that has rested through its election timeout', () => {
+  /** @returns the time until it campaigns, after the pre-vote of a peer with such a log */
+  function waitMsAfterPreVote(lastIndex: number): number {
+    const solo = new Solo({ log: logOfTerms(1, 1) });
+    solo.receive(append({ prevIndex: 2, prevTerm: 1, commit: 2 }));
+    solo.network.nowMs += 4 * ELECTION_MS;
+    const message = voteRequest({ from: C, term: 2, pre: true, lastIndex, lastTerm: 1 });
+    solo.member.step({ type: 'rested' }, { type: 'message', message });
+    return (solo.member.deadlineMs ?? Number.NaN) - solo.network.nowMs;
+  }
+
+  test('leaves a candidate a whole timeout to win', () => {
+    expect(waitMsAfterPreVote(2)).toBeGreaterThanOrEqual(ELECTION_MS);
+  });
+
+  test('campaigns sooner if the candidate lacks an entry', () => {
+    expect(waitMsAfterPreVote(1)).toBeLessThan(ELECTION_MS);
+  });
+});

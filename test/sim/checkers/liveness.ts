@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import type { EtcdError } from '../../../src/shared/api/errors/error.ts';
-import { RangeRequestSchema } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { LeaseGrantRequestSchema, RangeRequestSchema } from '../../../src/shared/api/gen/rpc_pb.ts';
 import { limits } from '../../../src/shared/config.ts';
 import { utf8 } from '../../../src/shared/lib/bytes.ts';
 import type { Clients } from '../clients.ts';
@@ -19,6 +19,9 @@ const ELECTIONS = 10;
 
 /** The last timers of the services, such as the deadlines of requests, are over after this time. */
 const SERVICE_TIMERS_MS = 30_000;
+
+/** No workload grants this lease, and it outlasts the run. */
+const LAST_LEASE = { ID: 2n ** 62n, TTL: 60n };
 
 /**
  * V1 to V5: once the faults end, the cluster recovers completely, soon, and without intervention.
@@ -73,7 +76,35 @@ export class LivenessChecker {
     // A leader stays awake for a member that is behind, until the operator removes it.
     const { voters, learners } = this.#checkers.configurations.current;
     const areAllThere = this.#members.length === voters.length + learners.length;
-    if (this.#world.plan.quiesceAfterMs > 0 && areAllThere) await this.#sleeps();
+    if (this.#world.plan.quiesceAfterMs === 0 || !areAllThere) return;
+    await this.#sleeps();
+    if (voters.length >= 3) await this.#replacesLostLeader();
+  }
+
+  /** V12: beside a lease, resting followers replace a lost leader in time, without a call. */
+  async #replacesLostLeader(): Promise<void> {
+    const [world, members] = [this.#world, this.#members];
+    // Clocks that are hours apart put the alarms of two members into the same phase by chance.
+    if (new Set(members.map((member) => member.wallClockMs())).size > 1) return;
+    const leader = members.find(({ current }) => current?.node.soft.role === 'leader');
+    if (leader === undefined) return;
+    const value = create(LeaseGrantRequestSchema, LAST_LEASE);
+    this.#clients.command(instanceOf(leader), { case: 'leaseGrant', value }, () => {});
+    const others = members.filter((member) => member !== leader).map(instanceOf);
+    const rests = ({ node }: Instance) =>
+      node.isResting && node.machine.leases().some(({ id }) => id === LAST_LEASE.ID);
+    const areResting = () => others.every(rests) && !instanceOf(leader).node.isQuiescent;
+    await world.run(world.nowUs + world.plan.requestTimeoutMs * 1000, areResting);
+    // A replica keeps a follower's timers, and a short wake may end before all followers rest.
+    if (!areResting()) return;
+    world.coverage.add('leadersLostInARest');
+    leader.retire();
+    // With the default election timeout, these are the 5 s of docs/reference/guarantees.md.
+    const electionMs = world.plan.electionTimeoutMs / clockRatesOf(world.plan).slowest;
+    const limitMs = Math.ceil(limits.restWatchdogMs + electionMs);
+    const isReplaced = () => others.some(({ node }) => node.soft.role === 'leader');
+    await world.run(world.nowUs + limitMs * 1000, isReplaced);
+    holds(isReplaced(), 'V12', () => `resting followers elect no leader within ${limitMs} ms`);
   }
 
   async #attains(goals: readonly Goal[], alarmMs: number): Promise<void> {
