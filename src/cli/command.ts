@@ -2,8 +2,10 @@ import { allFlags, type Command, CommandLine, type Environment } from '../shared
 import { badArguments } from './failure.ts';
 import {
   ALL_MEMBERS,
+  FORMAT_FLAG,
   type Format,
   GLOBAL_FLAGS,
+  HEX_FLAG,
   IGNORED_FLAGS,
   MEMBERS_FLAG,
   variablesOf,
@@ -23,6 +25,8 @@ export interface ClientCommand {
   readonly examples: readonly string[];
   /** The formats of its output; `simple` if not set. */
   readonly formats?: readonly Format[];
+  /** `--hex` changes its output. */
+  readonly hasHex?: true;
   /** @returns the exit code, 0 if none. */
   readonly run: (task: Task) => Promise<number | void>;
 }
@@ -43,9 +47,11 @@ export function isLocal(command: ClientCommand | LocalCommand): command is Local
 /** The description for the help text and for errors. */
 export function describedAs(name: string, command: ClientCommand | LocalCommand): Command {
   if (isLocal(command)) return command;
-  const { about, usage, flags = [], notes, examples } = command;
+  const { about, usage, notes, examples } = command;
+  const flags = [...(command.flags ?? []), ...outputFlagsOf(command)];
   // A flag of the command replaces a global one.
-  const others = GLOBAL_FLAGS.filter((each) => !flags.some(({ flag }) => flag === each.flag));
+  const rest = GLOBAL_FLAGS.filter((each) => !flags.some(({ flag }) => flag === each.flag));
+  const others = rest.filter((flag) => !OUTPUT_FLAGS.includes(flag));
   return {
     name: `edgetcd ${name}`,
     about,
@@ -57,10 +63,22 @@ export function describedAs(name: string, command: ClientCommand | LocalCommand)
             ['Flags', flags],
             ['For every command', others],
           ],
-    others: IGNORED_FLAGS,
+    others: [...IGNORED_FLAGS, ...rest.filter((flag) => OUTPUT_FLAGS.includes(flag))],
     ...(notes !== undefined && { notes }),
     examples: examples.map((example) => `edgetcd ${example}`),
   };
+}
+
+/** Every command reads these, because a script may set their variables for all of its commands. */
+const OUTPUT_FLAGS = [FORMAT_FLAG, HEX_FLAG];
+
+/** The help offers only the formats that a command has, and `--hex` only where it has an effect. */
+function outputFlagsOf({ formats = ['simple'], hasHex }: ClientCommand): ClientFlag[] {
+  const meaning = `${formats.slice(0, -1).join(', ')} or ${formats.at(-1)}`;
+  return [
+    ...(formats.length > 1 ? [{ ...FORMAT_FLAG, meaning }] : []),
+    ...(hasHex ? [HEX_FLAG] : []),
+  ];
 }
 
 /** An empty one of these, as from an unset variable of a script, would mean another cluster. */

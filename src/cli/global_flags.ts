@@ -36,6 +36,20 @@ export const SNAPSHOT_FLAGS: readonly ClientFlag[] = [
   },
 ];
 
+/** The help of a command names its own formats. */
+export const FORMAT_FLAG: ClientFlag = {
+  flag: 'write-out',
+  short: 'w',
+  value: '<format>',
+  meaning: '',
+  fallback: 'simple',
+};
+
+export const HEX_FLAG: ClientFlag = {
+  flag: 'hex',
+  meaning: 'Print keys and values as hexadecimal numbers',
+};
+
 /** The flags of every command that speaks to a cluster. */
 export const GLOBAL_FLAGS: readonly ClientFlag[] = [
   {
@@ -63,14 +77,8 @@ export const GLOBAL_FLAGS: readonly ClientFlag[] = [
     alias: 'auth-jwt-token',
     meaning: 'A token instead of a user, such as a JWT; also --auth-jwt-token',
   },
-  {
-    flag: 'write-out',
-    short: 'w',
-    value: '<format>',
-    meaning: 'simple, json, fields, table or protobuf',
-    fallback: 'simple',
-  },
-  { flag: 'hex', meaning: 'Print keys and values as hexadecimal numbers' },
+  FORMAT_FLAG,
+  HEX_FLAG,
   {
     flag: 'command-timeout',
     value: '<duration>',

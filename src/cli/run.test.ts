@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { runHere } from '../../test/support/cli/run.ts';
-import { COMMANDS } from './commands.ts';
+import { isLocal } from './command.ts';
+import { COMMANDS, loadCommand } from './commands.ts';
 
 const run = (line: string) => runHere(line.split(' ').filter(Boolean));
 
@@ -43,3 +44,15 @@ it.each([
   const ran = await run(line);
   expect([ran.code, ran.output + ran.errors]).toEqual([code, expect.stringMatching(text)]);
 });
+
+it('the help of a command offers the formats that it takes, and no others', async () => {
+  for (const name of COMMANDS.keys()) {
+    const command = await loadCommand(name);
+    if (isLocal(command)) continue;
+    const { output } = await run(`${name} --help`);
+    const [, list = 'simple'] = /--write-out <format> +([a-z, ]+)/.exec(output) ?? [];
+    expect(list.trim().split(/, | or /), name).toEqual(command.formats ?? ['simple']);
+  }
+  expect((await run('diff --help')).output).not.toMatch(/json|--hex/);
+  expect((await run('get --help')).output).toContain('--hex');
+}, 60_000);

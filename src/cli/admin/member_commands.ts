@@ -27,6 +27,7 @@ export const commands: Commands = {
       },
     ],
     formats: FORMATS,
+    hasHex: true,
     examples: ['member list -w table'],
     run: list,
   },

@@ -13,6 +13,7 @@ export const commands: Commands = {
     about: 'Deletes keys.',
     usage: '<key> [range end] [flags]',
     formats: ['simple', 'json', 'fields', 'protobuf'],
+    hasHex: true,
     flags: [
       ...DEL_FLAGS,
       { flag: 'range', meaning: 'Confirms that two arguments are a range, not two keys' },

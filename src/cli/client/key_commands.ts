@@ -22,6 +22,7 @@ export const commands: Commands = {
     about: 'Reads keys.',
     usage: '<key> [range end] [flags]',
     formats: FORMATS,
+    hasHex: true,
     flags: [
       ...GET_FLAGS,
       { flag: 'stream', meaning: 'Read in chunks, so that the keys may have any size' },
@@ -37,6 +38,7 @@ export const commands: Commands = {
     about: 'Writes a key.',
     usage: '<key> [value] [flags]',
     formats: FORMATS,
+    hasHex: true,
     flags: [
       ...PUT_FLAGS,
       { flag: 'ttl', value: '<seconds>', meaning: 'The key expires after this time' },
@@ -70,6 +72,7 @@ export const commands: Commands = {
     about: 'Reads a transaction from the standard input, and runs it.',
     usage: '[flags]',
     formats: FORMATS,
+    hasHex: true,
     flags: [{ flag: 'interactive', short: 'i', meaning: 'Say what to enter' }],
     notes: [
       'The input has comparisons, what to do if all hold, and what to do otherwise. A blank line',

@@ -27,6 +27,7 @@ export const commands: Commands = {
     about: 'Shows how long a lease still lasts.',
     usage: '<id> [flags]',
     formats: FORMATS,
+    hasHex: true,
     flags: [{ flag: 'keys', meaning: 'With the keys that are attached to it' }],
     examples: ['lease timetolive 694d5765fc71500b --keys'],
     run: timeToLive,

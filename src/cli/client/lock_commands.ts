@@ -17,6 +17,7 @@ export const commands: Commands = {
     about: 'Waits for a lock, and holds it until Ctrl-C or the end of a command.',
     usage: '<name> [flags] [-- command …]',
     formats: ['simple', 'json', 'fields', 'protobuf'],
+    hasHex: true,
     flags: [
       {
         flag: 'ttl',
@@ -44,6 +45,7 @@ export const commands: Commands = {
     about: 'Takes part in an election until Ctrl-C, or observes it.',
     usage: '<name> [value] [flags]',
     formats: ['simple', 'json', 'fields', 'protobuf'],
+    hasHex: true,
     flags: [{ flag: 'listen', short: 'l', meaning: 'Only observe the leaders' }],
     examples: ['elect scheduler host-1', 'elect --listen scheduler'],
     run: elect,

@@ -14,6 +14,7 @@ const WATCH: ClientCommand = {
   about: 'Shows changes as they happen, until Ctrl-C.',
   usage: '[key] [range end] [flags] [-- command …]',
   formats: ['simple', 'json', 'fields'],
+  hasHex: true,
   flags: [
     { flag: 'prefix', meaning: 'All keys with the prefix' },
     { flag: 'rev', value: '<revision>', meaning: 'Begin with the changes of this revision' },
