@@ -1,3 +1,4 @@
+import { commonEnd, firstDifference } from '../../browse/changed_part.ts';
 import { textOrNull } from '../../shared/lib/bytes.ts';
 import { hexLines, indentJson } from '../ui/format.ts';
 import { hexText, plainText } from '../ui/text.tsx';
@@ -29,7 +30,6 @@ export interface ChangedPart {
 
 /** Shorter values are shown whole. */
 const WHOLE_CHARACTERS = 24;
-const SAME_CHARACTERS = 16;
 const PART_CHARACTERS = 40;
 
 /** The change of a value in one line: of long values only the words that differ. */
@@ -40,9 +40,8 @@ export function changedPart(before: Excerpt | null, after: Excerpt | null): Chan
   }
   const lines = [before, after].map((value) => (value && fullLineOf(value)) ?? '');
   const [first = '', second = ''] = lines;
-  const start = commonStart(first, second);
+  const { start, from } = firstDifference(first, second);
   const end = commonEnd(first.slice(start), second.slice(start));
-  const from = Math.max(0, start - SAME_CHARACTERS);
   const [oldPart, newPart] = lines.map((line) => shortened(line.slice(start, line.length - end)));
   return {
     same: `${from > 0 ? '…' : ''}${first.slice(from, start)}`,
@@ -58,35 +57,6 @@ function fullLineOf(value: Excerpt): string {
 
 function shortened(text: string): string {
   return text.length <= PART_CHARACTERS ? text : `${text.slice(0, PART_CHARACTERS)}…`;
-}
-
-/** A longer word is divided. */
-const WORD_CHARACTERS = 24;
-
-/** The length of the common beginning, which does not end inside a word. */
-function commonStart(a: string, b: string): number {
-  let length = 0;
-  while (length < Math.min(a.length, b.length) && a[length] === b[length]) length++;
-  let at = length;
-  while (at > 0 && (isDivided(a, at) || isDivided(b, at))) at--;
-  return length - at > WORD_CHARACTERS ? length : at;
-}
-
-/** The length of the common end, which does not begin inside a word. */
-function commonEnd(a: string, b: string): number {
-  let length = 0;
-  while (length < Math.min(a.length, b.length) && a.at(-length - 1) === b.at(-length - 1)) length++;
-  let at = length;
-  while (at > 0 && (isDivided(a, a.length - at) || isDivided(b, b.length - at))) at--;
-  return length - at > WORD_CHARACTERS ? length : at;
-}
-
-/** Whether this place is inside a word, or between the two halves of a character. */
-function isDivided(text: string, at: number): boolean {
-  const around = text.slice(Math.max(0, at - 1), at + 1);
-  return (
-    /^[\p{L}\p{N}\p{M}_.-]{2}$/u.test(around) || /^[\ud800-\udbff][\udc00-\udfff]$/.test(around)
-  );
 }
 
 /**
