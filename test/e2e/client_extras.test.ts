@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { readFileSync, statSync } from 'node:fs';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -107,6 +107,29 @@ describe.each(['ours', 'etcd'] as const)('with the cluster of %s', (name) => {
     await said(url, `restore --prefix h/ --rev ${revision}`);
     expect(await said(url, 'get --prefix h/')).toBe('h/a\nred\nh/b\nkept\n');
     expect(await said(url, `diff --prefix h/ --rev ${revision}`)).toBe('');
+  });
+
+  it.skipIf(isSkipped)('import --prune --atomic promotes a prefix in one revision', async () => {
+    const [url, file] = [urls[name], join(workshop.dataDir(), 'staging.jsonl')];
+    const lease = (await said(url, 'lease grant 300')).split(' ')[1] ?? '';
+    for (const key of ['prod/a', 'prod/gone', 'prod2/a']) await put(url, key, 'old');
+    for (const key of ['staging/a', 'staging/b']) await put(url, key, 'new');
+    for (const key of ['prod/node', 'staging/other'])
+      await said(url, `put ${key} up --lease ${lease}`);
+    const before = Number(await currentRevision(url));
+    const exported = await said(url, 'export --prefix staging/ --strip-prefix');
+    const promote = `import ${file} --prefix prod/ --prune --atomic --keys-only`;
+    const many = Array.from({ length: 128 }, (_, i) => `{"key":"k${i}","value":"v"}\n`);
+    writeFileSync(file, exported + many.join(''));
+    await expect(said(url, promote)).rejects.toThrow(/Error: .*ETCD_MAX_TXN_OPS/);
+    writeFileSync(file, exported);
+    expect(await said(url, `${promote} --dry-run`)).toBe('- prod/gone\n~ prod/a\n+ prod/b\n');
+    await said(url, promote);
+    expect(Number(await currentRevision(url))).toBe(before + 1);
+    const values = async () => (await said(url, 'get --prefix prod')).trim().split('\n').join(' ');
+    expect(await values()).toBe('prod/a new prod/b new prod/node up prod2/a old');
+    await said(url, `undo ${before + 1} --prefix prod/`);
+    expect(await values()).toBe('prod/a old prod/gone old prod/node up prod2/a old');
   });
 
   it.skipIf(isSkipped)('log lists many changes, also of one revision', async () => {

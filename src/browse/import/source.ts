@@ -47,10 +47,12 @@ export function choices<Name extends Option>(
 /** A file cannot be read, or has several meanings. */
 export class ImportError extends Error {
   override readonly name = 'ImportError';
+  readonly line: number;
   readonly choices: readonly Choice[];
 
   constructor(line: number, reason: string, choices: readonly Choice[] = []) {
     super(`line ${line}: ${reason}`);
+    this.line = line;
     this.choices = choices;
   }
 }
@@ -113,6 +115,17 @@ export class Source {
     this.#notes.add(this.lineAt(at), at, text);
   }
 
+  /** Notes an entry that is left out, or another sign that the file may mean further keys. */
+  noteGap(at: number, text: string): void {
+    this.note(at, text);
+    this.markGap(at, text);
+  }
+
+  /** The same for a sign that matters only to an import that deletes keys. */
+  markGap(at: number, text: string): void {
+    this.#notes.gap ??= `line ${this.lineAt(at)}: ${text}`;
+  }
+
   /** @throws ImportError where an encoder would write a replacement character */
   utf8(at: number, text: string): Uint8Array {
     if (/\p{Surrogate}/u.test(text)) {
@@ -161,6 +174,8 @@ const NOTES_MAX = 20;
 
 /** The notes about a file. Each text appears once, with its first line. */
 export class Notes {
+  /** The first sign that the keys which were read are not all keys that the file means. */
+  gap: string | null = null;
   readonly #all = new Map<string, { readonly line: number; readonly at: number; count: number }>();
   #others = 0;
 

@@ -21,7 +21,7 @@ export function yamlValues(source: Source): Tree[] {
   const space = source.text.search(/^ *(?:[^\s"'#:]+:)?\u00a0/m);
   try {
     const values = new Composer(source).documents();
-    if (space >= 0) source.note(space, NO_BREAK);
+    if (space >= 0) source.noteGap(space, NO_BREAK);
     return values;
   } catch (error) {
     if (!(error instanceof YAMLException)) throw error;
