@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freeFirstPort, Workshop } from '../e2e/cluster.ts';
+import { FLAGS_PAGE, settingsFromGit } from './from_git.ts';
 import { blocksOf, pagesIn, read } from './markdown.ts';
 import { atUrl, hasCluster, ROOT_PASSWORD } from './production.ts';
 import { isWorker, LANGUAGES, Reader, SHAPES } from './reader.ts';
@@ -45,7 +46,11 @@ const pages = ['README.md', ...guide, ...REFERENCE, 'docs/operation/older-releas
 describe.each(pages.filter((page) => examplesOf(page).length > 0))('%s', (page) => {
   beforeAll(() => reader.startPage());
 
-  for (const block of examplesOf(page)) {
+  // The commands of that page need a store with passwords, and have a test of their own.
+  const blocks = examplesOf(page).filter(
+    ({ language }) => page !== FLAGS_PAGE || language === 'ts',
+  );
+  for (const block of blocks) {
     const { prints, streams, file, 'not run': reason } = block.directives;
     const { code, language } = block;
     const isRun = reason === undefined && file === undefined;
@@ -103,6 +108,12 @@ describe(BY_URL, () => {
     });
   }
 });
+
+it(
+  'CI pushes, promotes and takes back settings, and a server sees each as one change',
+  { timeout: 180_000 },
+  () => settingsFromGit(reader, workshop),
+);
 
 it(
   'three servers with plain fetch have one leader through a kill and a restore',
