@@ -56,6 +56,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
   #requests = 0;
   /** Deferred calls of a client that is not authenticated yet; null after that. */
   #early: (() => void)[] | null = null;
+  #earlyBytes = 0;
   /** Deferred calls of the session while the member confirms the admission; otherwise null. */
   #held: (() => void)[] | null = null;
   #over = false;
@@ -101,7 +102,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
 
   /** Receives one or more requests. The text ends where a request ends. */
   receive(text: string): void {
-    if (this.#early !== null) return this.#putOff(() => this.receive(text));
+    if (this.#early !== null) return this.#putOff(() => this.receive(text), text.length);
     this.#dispatcher.host.meter.received(text.length);
     if (this.method.kind === 'server_streaming') return this.#receiveOnly(text);
     let offset = 0;
@@ -120,7 +121,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
 
   /** Receives one request in protobuf. */
   receiveBinary(bytes: Uint8Array): void {
-    if (this.#early !== null) return this.#putOff(() => this.receiveBinary(bytes));
+    if (this.#early !== null) return this.#putOff(() => this.receiveBinary(bytes), bytes.length);
     if (this.#over) return;
     this.#dispatcher.host.meter.received(bytes.length);
     const request = this.#decode(() =>
@@ -130,7 +131,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
   }
 
   halfClosed(): void {
-    if (this.#early !== null) return this.#putOff(() => this.halfClosed());
+    if (this.#early !== null) return this.#putOff(() => this.halfClosed(), 0);
     if (!this.#over) this.#guarded(() => this.#session?.halfClosed());
   }
 
@@ -219,9 +220,13 @@ export class ServerStream implements ResponseSink, WatchTransport {
     return bytes;
   }
 
-  #putOff(act: () => void): void {
+  /** Many requests may wait if they are small: a client renews all its leases at once. */
+  #putOff(act: () => void, bytes: number): void {
     if (this.#over) return;
-    if ((this.#early?.length ?? 0) >= limits.socketQueueMessagesMax) {
+    this.#earlyBytes += bytes;
+    const areSmall = this.#earlyBytes <= limits.streamHighWaterBytes;
+    const countMax = areSmall ? limits.streamRequestsMax : limits.socketQueueMessagesMax;
+    if ((this.#early?.length ?? 0) >= countMax) {
       return this.end(EtcdError.of('tooManyEarlyMessages'));
     }
     this.#early?.push(act);
