@@ -29,9 +29,15 @@ async function before(listener: RequestListener) {
     converter.close();
     worker.close().closeAllConnections();
   });
-  const call = () =>
+  const call = (more = {}) =>
     session
-      .request({ ':method': 'POST', ':path': '/a.B/C', 'content-type': 'application/grpc', a: 'b' })
+      .request({
+        ':method': 'POST',
+        ':path': '/a.B/C',
+        'content-type': 'application/grpc',
+        a: 'b',
+        ...more,
+      })
       .on('error', () => undefined);
   return { call, url, worker };
 }
@@ -68,6 +74,31 @@ it('converts a call, however the response is cut', async () => {
     url: '/a.B/C',
     body: frame('request'),
   });
+});
+
+it('gives the Worker a host, whatever etcdctl sends as its authority', async () => {
+  const { call, url, worker } = await before(() => undefined);
+  for (const [authority, expected] of [
+    ['http://localhost:2379', 'localhost:2379'],
+    ['#initially=[a:1;b:2]', new URL(url).host],
+    ['etcd.example.com', 'etcd.example.com'],
+  ]) {
+    // A stream reaches the Worker before its first message.
+    call({ ':authority': authority });
+    expect((await once(worker, 'request'))[0].headers.host).toBe(expected);
+  }
+});
+
+it('passes a large response to a slow client, after the Worker has closed', async () => {
+  const large = frame('x'.repeat(300_000));
+  const { call } = await before((_, response) => {
+    response.writeHead(200, WEB).end(Buffer.concat([large, OK]));
+  });
+  const stream = call().end(frame('request'));
+  const trailers = once(stream, 'trailers');
+  await sleep(100);
+  expect(Buffer.concat(await stream.toArray()).equals(large)).toBe(true);
+  expect((await trailers)[0]['grpc-status']).toBe('0');
 });
 
 it('passes both directions at once, and ends a call whose client still sends', async () => {

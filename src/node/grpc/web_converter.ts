@@ -1,8 +1,13 @@
 import { once } from 'node:events';
-import { type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http';
-import { createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
+import type { IncomingMessage } from 'node:http';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import type { Listener } from '../common/listen_url.ts';
+import { duplexPair } from 'node:stream';
+import { hostInUrl, type Listener } from '../common/listen_url.ts';
+import { relayRequest, relayResponse, responseHeaders, sendData } from './http1_relay.ts';
+import type { StreamOutlet } from './http2/frame_writer.ts';
+import { encodeHeaders, type Headers } from './http2/hpack.ts';
+import { Http2Connection } from './http2/http2_connection.ts';
+import type { ServerStream, StreamReceiver } from './http2/http2_stream.ts';
 
 /** Where the Worker takes HTTP/1. Connections and calls wait for the promise. */
 export type WorkerAddress = () => Listener | Promise<Listener>;
@@ -15,12 +20,10 @@ export interface WebConverter {
 
 /** HTTP/2 without TLS begins with `PRI`, as no method of HTTP/1 does. */
 const HTTP2_START = 'PRI';
-const OF_ONE_HOP = /^(:.*|te|connection|keep-alive|transfer-encoding|upgrade)$/;
+const HOST = /^([\w.-]+|\[[\da-f:.]+\])(:\d+)?$/i;
 const PREFIX_BYTES = 5;
 /** The flag of the frame in which gRPC-Web has the trailers. */
 const TRAILERS = 0x80;
-/** Node's default of 10 MB would reset a call beside a few large responses. */
-const SESSION_MEGABYTES = 1_000;
 
 /**
  * Does on this machine what Cloudflare's edge does for a zone with gRPC: it converts native gRPC
@@ -32,11 +35,6 @@ export async function startWebConverter(
   at: Listener,
   worker: WorkerAddress,
 ): Promise<WebConverter> {
-  const http2 = createHttp2Server({ maxSessionMemory: SESSION_MEGABYTES });
-  http2.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
-    stream.on('error', () => undefined);
-    convertCall(stream, headers, worker).catch((error: Error) => stream.destroy(error));
-  });
   const sockets = new Set<Socket>();
   const server = createServer({ noDelay: true }, (socket) => {
     sockets.add(socket.on('error', () => undefined).on('close', () => sockets.delete(socket)));
@@ -44,8 +42,11 @@ export async function startWebConverter(
       const start: Buffer | null = socket.read(HTTP2_START.length);
       if (start === null) return;
       socket.off('readable', choose).unshift(start);
-      if (`${start}` === HTTP2_START) http2.emit('connection', socket);
-      else passOn(socket, worker).catch(() => socket.destroy());
+      if (`${start}` !== HTTP2_START) return void passOn(socket, worker);
+      // Node's own HTTP/2 would refuse the authority that etcdctl 3.4 sends for some commands.
+      new Http2Connection(socket, (stream, headers) =>
+        convertCall(socket, stream, headers, worker),
+      );
     });
   });
   await once(server.listen(at.port, at.host), 'listening');
@@ -67,61 +68,51 @@ async function passOn(client: Socket, worker: WorkerAddress): Promise<void> {
 }
 
 /** Each call has its own connection, because only the end of a connection cancels in HTTP/1. */
-async function convertCall(
-  stream: ServerHttp2Stream,
-  headers: IncomingHttpHeaders,
+function convertCall(
+  client: Socket,
+  stream: ServerStream,
+  given: Headers,
   worker: WorkerAddress,
-): Promise<void> {
-  const { host, port } = await worker();
-  if (stream.closed) return;
-  const type = headers['content-type']?.replace(/^application\/grpc(?=[+;]|$)/, '$&-web');
-  const call = request({
-    createConnection: () => connect({ host, port, noDelay: true }),
-    method: String(headers[':method']),
-    path: String(headers[':path']),
-    headers: {
-      ...endToEnd(headers),
-      ...(headers[':authority'] && { host: String(headers[':authority']) }),
-      ...(type && { 'content-type': type }),
-    },
-  });
-  let response: IncomingMessage | undefined;
-  stream.on('close', () => {
+): StreamReceiver {
+  const headers = new Map(given).set(':authority', hostOf(given, client));
+  const type = given.get('content-type')?.replace(/^application\/grpc(?=[+;]|$)/, '$&-web');
+  if (type !== undefined) headers.set('content-type', type);
+  // The request waits in this stream until the Worker is ready.
+  const [near, far] = duplexPair();
+  let socket: Socket | undefined;
+  const cut = (): void => {
+    near.destroy();
     // workerd takes a plain close for the end of the request, and only a reset for a cancel.
-    if (!response?.complete && call.socket?.readyState === 'open') call.socket.resetAndDestroy();
-    call.destroy();
+    if (socket?.readyState === 'open') socket.resetAndDestroy();
+    else socket?.destroy();
+  };
+  void Promise.resolve(worker()).then(({ host, port }) => {
+    if (near.destroyed) return;
+    socket = connect({ host, port, noDelay: true });
+    socket.on('error', () => undefined).on('close', () => far.end());
+    far.pipe(socket).pipe(far);
   });
-  call.on('error', () => {
-    // gRPC's clients read this status as Unavailable.
-    if (!stream.headersSent && !stream.closed) {
-      stream.respond({ ':status': 502 }, { endStream: true });
-    }
+  return relayRequest(stream, headers, {
+    connection: near,
+    cut,
+    respond: (response, out) => respond(response, out).then(() => void socket?.destroy()),
   });
-  call.on('response', (given) => {
-    response = given;
-    // The client gets a reset, after which etcd's clients resume a watch.
-    respond(stream, given).catch((error: Error) => stream.destroy(error));
-  });
-  call.flushHeaders();
-  stream.pipe(call);
 }
 
-/** Passes the response on as fast as the client reads it. @throws Error if it breaks off */
-async function respond(stream: ServerHttp2Stream, response: IncomingMessage): Promise<void> {
-  const headers = { ...endToEnd(response.headers), ':status': response.statusCode };
-  const send = (bytes: Buffer) => new Promise((sent) => stream.write(bytes, sent));
+/** etcdctl 3.4 may send a URL as its authority, and 3.5.0 a list. The Worker needs a host. */
+function hostOf(headers: Headers, { localAddress = '', localPort }: Socket): string {
+  const authority = headers.get(':authority')?.replace(/^https?:\/\//, '') ?? '';
+  return HOST.test(authority) ? authority : `${hostInUrl(localAddress)}:${localPort}`;
+}
+
+/** After a response that breaks off the client gets a reset, and etcd's clients resume a watch. */
+async function respond(response: IncomingMessage, out: StreamOutlet): Promise<void> {
   if (!response.headers['content-type']?.startsWith('application/grpc-web')) {
-    stream.respond(headers);
-    for await (const chunk of response) await send(chunk);
-    return void stream.end();
+    return relayResponse(response, out);
   }
-  const converted = { ...headers, 'content-type': 'application/grpc', 'content-length': undefined };
-  stream.respond(converted, { waitForTrailers: true });
-  const trailers = await passMessages(response, send);
-  await once(stream.end(), 'wantTrailers');
-  stream.sendTrailers(trailers);
-  // The client may still be sending. Node sends the trailers in its next turn, and a close at once.
-  if (!stream.readableEnded) setImmediate(() => setImmediate(() => stream.close()));
+  const kept = responseHeaders(response).filter(([name]) => !/^content-(type|length)$/.test(name));
+  out.headers(encodeHeaders([...kept, ['content-type', 'application/grpc']]));
+  out.end(encodeHeaders(await passMessages(response, out)));
 }
 
 /**
@@ -130,8 +121,8 @@ async function respond(stream: ServerHttp2Stream, response: IncomingMessage): Pr
  */
 async function passMessages(
   body: AsyncIterable<Buffer>,
-  send: (bytes: Buffer) => Promise<unknown>,
-): Promise<Record<string, string>> {
+  out: StreamOutlet,
+): Promise<[string, string][]> {
   let held: Buffer = Buffer.alloc(0);
   /** Where the next frame begins, counted from the start of `held`. */
   let next = 0;
@@ -142,15 +133,11 @@ async function passMessages(
     }
     const messages = held.subarray(0, next);
     [held, next] = [held.subarray(messages.length), next - messages.length];
-    if (messages.length > 0) await send(messages);
+    if (messages.length > 0) await sendData(out, messages);
   }
   if (held.length < PREFIX_BYTES || held.length !== PREFIX_BYTES + held.readUInt32BE(1)) {
     throw new Error('the response has ended without trailers');
   }
   const lines = held.toString('latin1', PREFIX_BYTES).matchAll(/^([^:\r\n]+): ?(.*)$/gm);
-  return Object.fromEntries([...lines].map(([, name, value]) => [name, value]));
-}
-
-function endToEnd(headers: IncomingHttpHeaders): IncomingHttpHeaders {
-  return Object.fromEntries(Object.entries(headers).filter(([name]) => !OF_ONE_HOP.test(name)));
+  return [...lines].map(([, name = '', value = '']) => [name.toLowerCase(), value]);
 }
