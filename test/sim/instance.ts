@@ -199,7 +199,7 @@ export class Instance
       sendSnapshot: (to, source) => {
         if (this.alive) links.sendSnapshot(to, source);
       },
-      request: (to, body) => links.request(to, body),
+      request: (to, body, waitMs) => links.request(to, body, waitMs),
     };
   }
 

@@ -56,7 +56,7 @@ export class Network {
     return {
       send: (to, messages) => this.#request(instance, to, this.#asSent(messages)),
       sendSnapshot: (to, source) => this.#sendSnapshot(instance, to, source),
-      request: (to, body) => this.#exchange(instance, to, body),
+      request: (to, body, waitMs) => this.#exchange(instance, to, body, waitMs),
     };
   }
 
@@ -129,7 +129,7 @@ export class Network {
   }
 
   /** A call from one member to another, as over a fetch: one response, or a timeout. */
-  #exchange(asker: Instance, to: MemberId, body: FrameBody): Promise<FrameReply> {
+  #exchange(asker: Instance, to: MemberId, body: FrameBody, waitMs = 0): Promise<FrameReply> {
     const sender = { clusterId: '', memberId: asker.id, databaseId: '' };
     return new Promise((resolve, reject) => {
       let ended = false;
@@ -160,7 +160,7 @@ export class Network {
         receiver.request('is called by', asker.id, () => receiver.track(serve()), fail);
       };
       this.carry(asker.id, to, arrive, fail);
-      this.#world.after(this.#world.plan.electionTimeoutMs * 2, fail);
+      this.#world.after(Math.max(this.#world.plan.electionTimeoutMs * 2, waitMs), fail);
     });
   }
 

@@ -59,7 +59,7 @@ function link(
   options: LinkOptions,
 ): PeerLink {
   const single: PeerLink = {
-    request: (body) => post(fetcher(), url, headers(), body, options),
+    request: (body, _, waitMs = 0) => post(fetcher(), url, headers(), { body, waitMs }, options),
   };
   return new WebSocketLink(() => upgrade(fetcher(), url, headers(), options), single, options);
 }
@@ -68,11 +68,11 @@ async function post(
   fetcher: Fetcher,
   url: string,
   headers: Record<string, string>,
-  body: Uint8Array,
+  { body, waitMs: askedMs }: { readonly body: Uint8Array; readonly waitMs: number },
   { timeoutMs, after }: LinkOptions,
 ): Promise<Uint8Array> {
   const late = new AbortController();
-  const waitMs = timeoutMs * timeoutsForWhole(body.length);
+  const waitMs = Math.max(timeoutMs * timeoutsForWhole(body.length), askedMs);
   const cancel = after(() => late.abort(new Error(`no response within ${waitMs} ms`)), waitMs);
   try {
     const response = await fetcher.fetch(url, {

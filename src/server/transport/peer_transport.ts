@@ -132,14 +132,17 @@ export class PeerTransport implements PeerSender {
     );
   }
 
-  /** @throws when the peer cannot be reached or rejects the request */
-  async request(to: MemberId, body: FrameBody): Promise<FrameReply> {
+  /**
+   * @param waitMs for a call of a client that this member forwards: see {@link PeerLink.request}
+   * @throws when the peer cannot be reached or rejects the request
+   */
+  async request(to: MemberId, body: FrameBody, waitMs = 0): Promise<FrameReply> {
     const peer = this.#peers.get(to);
     if (peer === undefined) throw new Error(`there is no link to ${to}`);
     const { link } = peer;
     const sentMs = this.#nowMs();
     const bytes = encodeFrame({ sender: this.#self, body });
-    const answer = await link.request(bytes, mayOvertake(body));
+    const answer = await link.request(bytes, mayOvertake(body), waitMs);
     this.#events.exchanged(to, bytes.length, answer.length, this.#nowMs() - sentMs);
     const reply = decodeReply(answer);
     const { memberId } = reply.sender;
@@ -153,6 +156,9 @@ export class PeerTransport implements PeerSender {
     // A member that does not know its own id yet, for lack of settings, still reports the reason.
     if (reply.status === 'failed' || memberId === '') throw new Error(reply.reason);
     if (memberId !== to) throw new Error(`the address of ${to} leads to ${memberId}`);
+    // A forwarded call may remove the very peer that serves it, and the client needs that response.
+    const isOwnCluster = reply.sender.clusterId === this.#self.clusterId;
+    if (waitMs > 0 && isOwnCluster && !this.#peers.has(to)) return reply;
     const mismatch = this.#events.check(reply.sender);
     if (mismatch !== null) throw new PeerRefusal(mismatch);
     return reply;

@@ -56,8 +56,10 @@ class Rig {
   }
 
   /** The response as text, or the error message. */
-  request(text: string, mayOvertake = false): Promise<string> {
-    return this.link.request(utf8(text), mayOvertake).then(textOf, (error: Error) => error.message);
+  request(text: string, mayOvertake = false, waitMs = 0): Promise<string> {
+    return this.link
+      .request(utf8(text), mayOvertake, waitMs)
+      .then(textOf, (error: Error) => error.message);
   }
 }
 
@@ -81,6 +83,42 @@ beforeEach(() => {
 afterEach(() => {
   vi.useRealTimers();
   vi.unstubAllGlobals();
+});
+
+describe('a request with a time of its own', () => {
+  const WAIT_MS = 5 * TIMEOUT_MS;
+
+  it('outlasts the timeout of a socket, and ends after that time', async () => {
+    const rig = new Rig();
+    const socket = await rig.open();
+    const [served, late] = [rig.request('a', true, WAIT_MS), rig.request('b', true, WAIT_MS)];
+    await vi.advanceTimersByTimeAsync(WAIT_MS - 1);
+    answer(socket, read(socket.sent[0]).id, 'A');
+    expect(await served).toBe('A');
+    await vi.advanceTimersByTimeAsync(WAIT_MS + TIMEOUT_MS);
+    expect(await late).toBe('the peer did not answer in time');
+  });
+
+  it('takes one connection to a silent peer for that time, and holds up no vote', async () => {
+    const open = new Set<string>();
+    const fetch = (_: string, { body, signal }: RequestInit) =>
+      new Promise<Response>((_resolve, reject) => {
+        const name = body ? textOf(body as Uint8Array) : 'upgrade';
+        open.add(name);
+        signal?.addEventListener('abort', () => {
+          open.delete(name);
+          reject(signal.reason);
+        });
+      });
+    const link = httpLink({ fetch }, 'http://peer', 's', { ...OPTIONS, isSteady: () => false });
+    for (const call of 'abc') link.request(utf8(call), true, WAIT_MS).catch(() => {});
+    link.request(utf8('vote'), true).catch(() => {});
+    expect([...open]).toEqual(['a', 'upgrade', 'vote']);
+    await vi.advanceTimersByTimeAsync(WAIT_MS - 1);
+    expect([...open]).toEqual(['a']);
+    await vi.advanceTimersByTimeAsync(1);
+    expect([open.size, vi.getTimerCount()]).toEqual([0, 0]);
+  });
 });
 
 describe('a WebSocket link', () => {
