@@ -10,6 +10,8 @@ import { FakeCluster } from '../../../test/support/node/fake_cluster.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import {
   MemberListResponseSchema,
+  RangeResponseSchema,
+  RangeStreamResponseSchema,
   WatchRequestSchema,
   WatchResponseSchema,
 } from '../../shared/api/gen/rpc_pb.ts';
@@ -389,4 +391,22 @@ describe('the gRPC port', () => {
     cluster.last.end(null);
     expect(fromBinary(WatchResponseSchema, (await answer) as Buffer).watchId).toBe(0n);
   });
+});
+
+it.each(['', 'a'])('a range that cluster "%s" finds too large arrives whole', async (name) => {
+  const metadata = new Metadata();
+  if (name) metadata.set('edgetcd-cluster', name);
+  const { answer } = call('/etcdserverpb.KV/Range', new Uint8Array(0), metadata);
+  const upstream = () => named.get(name) ?? cluster;
+  await until('the call', () => upstream().calls.length === 1);
+  upstream().last.end(EtcdError.of('replyTooLarge'));
+  await until('the stream', () => upstream().calls.length === 2);
+  const kvs = [{ value: new Uint8Array(1_000_000) }];
+  for (const count of [0n, 0n, 3n]) {
+    const chunk = create(RangeStreamResponseSchema, { rangeResponse: { kvs, count } });
+    upstream().last.message(toBinary(RangeStreamResponseSchema, chunk));
+  }
+  upstream().last.end(null);
+  const response = fromBinary(RangeResponseSchema, (await answer) as Buffer);
+  expect([response.kvs.length, response.count]).toEqual([3, 3n]);
 });

@@ -5,6 +5,7 @@ import type { Upstream } from '../front/upstream.ts';
 import { GrpcProxyMetrics } from './grpc_proxy_metrics.ts';
 import { GrpcServer } from './grpc_server.ts';
 import { addHealthService } from './health_service.ts';
+import { LargeRanges } from './large_ranges.ts';
 import { NamedClusters } from './named_clusters.ts';
 import { PacedUpstream } from './paced_upstream.ts';
 import { addReflectionService } from './reflection_service.ts';
@@ -41,9 +42,10 @@ export class GrpcProxy extends GrpcServer {
       named ? (name) => new PacedUpstream(named(name), writeBytesMax) : null,
     );
     this.metrics = new GrpcProxyMetrics(() => broadcasts.sharedCount + this.#named.sharedCount);
+    const largeRanges = new LargeRanges();
     addServices(
       this,
-      { upstream, broadcasts, metrics: this.metrics, listedUrl, dataDirectory },
+      { upstream, broadcasts, metrics: this.metrics, largeRanges, listedUrl, dataDirectory },
       this.#named,
     );
     addHealthService(this, isHealthy);

@@ -28,6 +28,17 @@ export const grpcProxyLimits = {
   ownWriteBytesMax: 16 * 1024 * 1024,
   /** Further writes that wait for that room. */
   heldBytesMax: 256 * 1024 * 1024,
+  /**
+   * The response to a range that is too large for a member, which the bridge joins from a stream.
+   * That is ten times a member's largest, and a page of 10,000 Kubernetes objects of 25 kB.
+   */
+  largeRangeBytesMax: 256 * 1024 * 1024,
+  /** All such responses, until their clients have read them. Two are read at a time. */
+  largeRangesBytesMax: 512 * 1024 * 1024,
+  /** Further ranges that wait for that memory. Each keeps only its request and a timer. */
+  largeRangesWaitingMax: 1_024,
+  /** How often the bridge begins such a read. Only a compaction in its middle ends one. */
+  largeRangeAttemptsMax: 3,
   /** Bytes buffered for a client of the bridge before its source is paused. */
   highWaterBytes: 1024 * 1024,
   /** A client with a shared source, which cannot be paused, is disconnected beyond this. */
