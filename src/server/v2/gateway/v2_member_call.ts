@@ -52,6 +52,7 @@ export async function deliverCall(
   const ask = (member: MemberRpc) => member.v2(sent, credentials, site.admission);
   const destination = placeOf(request, isRead);
   return guarded(async () => {
+    if (destination.upload) await destination.upload.awaitQueue(site.cluster);
     const { status, headers, body } = await callWithFailover(site.cluster, destination, ask);
     const content = status === 204 ? null : body;
     return new Response(content, { status, headers: { ...CORS_HEADERS, ...headers } });
