@@ -23,8 +23,7 @@ type Methods = StreamMethods & UnaryMethods;
 
 /** The response `SERVING` of gRPC's standard health check. */
 const SERVING = '8,1';
-/** The gateway and the bridge renew a held lease often enough for this TTL. */
-const HELD_SECONDS = 120;
+const LEASE_SECONDS = 60;
 const POLL_MS = 200;
 
 const USE_BRIDGE = 'run the bridge, `edgetcd grpc-proxy`';
@@ -151,35 +150,37 @@ export class GrpcChecks {
     report.line('note', `gRPC: ${ended}. etcd's clients resume, and miss no event`);
   }
 
-  /** A held lease ends with its stream, so it shows the cancel whatever other clients do. */
-  async #checkCancel({ report, etcd, signal }: Trial): Promise<void> {
-    using call = await this.#start('/v3/lease/hold', { TTL: HELD_SECONDS });
-    const late = `a stream's first response has not arrived: the way to the Worker probably buffers responses; ${USE_BRIDGE}`;
-    const response = await this.#next(call, late);
-    if (!(response instanceof Uint8Array)) {
-      if (response.kind !== 'status' || response.code !== Code.unimplemented) {
-        throw this.#failure(response);
-      }
-      return report.line('note', 'gRPC: this server holds no leases, so a cancel is not checked');
-    }
-    const lease = { ID: decode('/v3/lease/hold', response).ID };
-    const isHeld = async () => (await etcd.call('/v3/lease/timetolive', lease)).TTL >= 0n;
-    call.cancel();
-    const endMs = performance.now() + this.#task.timeoutMs;
-    while (await isHeld()) {
-      if (performance.now() > endMs || signal.aborted) {
-        // The lease may have ended meanwhile.
-        await etcd.call('/v3/lease/revoke', lease).catch(() => null);
+  /**
+   * A call that waits for a lock has a key, which its cancel removes. Unlike the number of
+   * watchers, that key does not depend on other clients.
+   */
+  async #checkCancel({ report, keys, leases, prefix, signal }: Trial): Promise<void> {
+    await keys.put('queue/holder', '');
+    const lease = keys.lease(LEASE_SECONDS);
+    leases.push(lease);
+    const request = { name: utf8(`${prefix}queue`), lease: await lease.grant() };
+    using call = await this.#start('/v3/lock/lock', request);
+    const hasWaiters = async (count: number): Promise<boolean> => {
+      const endMs = performance.now() + this.#task.timeoutMs;
+      while ((await keys.getAll().prefix('queue/').count()) !== 1 + count) {
         signal.throwIfAborted();
-        const effect =
-          'a cancelled watch stays until its next event, and a cancelled lock keeps its place';
-        const cause =
-          'add the compatibility flag request_signal_passthrough to the Worker. If it has that flag, the way to the Worker hides cancels';
-        throw new Failure(`the cancel does not reach the member, so ${effect}: ${cause}`);
+        if (performance.now() > endMs) return false;
+        await sleep(POLL_MS);
       }
-      await sleep(POLL_MS);
+      return true;
+    };
+    if (!(await hasWaiters(1))) {
+      const ending = await this.#next(call, 'a call for a lock has not arrived in time');
+      if (ending instanceof Uint8Array) throw new Failure('a held lock is granted again');
+      throw this.#failure(ending);
     }
-    report.line('ok', 'gRPC: a cancel reaches the member');
+    call.cancel();
+    if (await hasWaiters(0)) return report.line('ok', 'gRPC: a cancel reaches the member');
+    const effect =
+      'a cancelled watch stays until its next event, and a cancelled lock keeps its place';
+    const cause =
+      'add the compatibility flag request_signal_passthrough to the Worker. If it has that flag, the way to the Worker hides cancels';
+    throw new Failure(`the cancel does not reach the member, so ${effect}: ${cause}`);
   }
 
   /** @param mayLackLogin a failed login by HTTP does not keep the call from being tried */

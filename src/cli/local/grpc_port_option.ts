@@ -85,7 +85,7 @@ function listenerOf(text: string, others: readonly string[]): Listener {
 
 const bare = (ip: string): string => ip.replace(/^\[|\]$/g, '');
 
-/** Follows where the Worker listens. Calls wait while it starts or reloads, as at wrangler's port. */
+/** Follows where the Worker listens. As at wrangler's port, calls wait while it reloads. */
 class LocalWorker {
   readonly #console = new Console('info');
   readonly #url: string;
