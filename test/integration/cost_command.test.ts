@@ -114,6 +114,22 @@ it.each([
   expect(text.split('\n').filter((line) => line.startsWith('  over'))).toEqual(over);
 });
 
+it("compares the Worker's requests, and says what it cannot count", async () => {
+  const store = new Store(NEVER_SLEEPS);
+  const get = async (key_utf8: number) => {
+    const init = { method: 'POST', body: JSON.stringify({ key_utf8: `${key_utf8}` }) };
+    await (await store.binding.fetch('http://etcd/v3/kv/range', init)).text();
+  };
+  for (let i = 0; i < 200; i++) await store.hurry(get(i));
+  await store.clock.advance(2 * MINUTE);
+  const text = await store.cost();
+  expect(text).toMatch(/^ {2}over {2}[\d,]+ of 100,000 requests of the Worker, at least: /m);
+  expect(text).toMatch(/^ {2}note {2}Not counted: .* reads from its cache/m);
+  const { free_plan_day, free_plan_note } = await store.json();
+  expect(free_plan_day.worker.used).toBeGreaterThan(free_plan_day.worker.limit);
+  expect(text).toContain(free_plan_note);
+});
+
 it('says that the measured time is unknown, if the metrics are those of 0.10.0', async () => {
   const store = new Store();
   await store.hurry(store.client().put('a', '1'));

@@ -5,7 +5,7 @@ import {
   PLAN_DOLLARS,
   readCost,
 } from '../../browse/cost.ts';
-import { dayOnFreePlan } from '../../browse/free_plan.ts';
+import { dayOnFreePlan, NOT_COUNTED } from '../../browse/free_plan.ts';
 import { atMeasuredRate, measuredNote, measuredTime } from '../../browse/measured_cost.ts';
 import { NAMED_MAX, type NamedCost, namedCost, withNamed } from '../../browse/named_cost.ts';
 import { usageLimits } from '../../shared/config/prices.ts';
@@ -72,6 +72,7 @@ function jsonOf(found: Cost, named: NamedCost | null): object {
     month_asleep: found.monthAsleep,
     measured: found.measured && { seconds: found.measured.seconds, ...monthOf(steady) },
     free_plan_day: Object.fromEntries(daily),
+    free_plan_note: NOT_COUNTED,
     ...(named && {
       named_clusters: { count: named.count, so_far: named.monthSoFar, complete: !named.lacking },
     }),
@@ -111,6 +112,7 @@ function* linesOf(found: Cost, named: NamedCost | null): Iterable<string> {
   for (const { text, remedy } of dayOnFreePlan(found)) {
     yield remedy === null ? `  ok    ${text}` : `  over  ${text}: ${remedy}`;
   }
+  yield `  note  ${NOT_COUNTED}`;
   for (const member of found.members) yield `${member.name} ${stateOf(member)}`;
   for (const { name, isAwake, monthSoFar } of found.replicas) {
     yield `${name} ${isAwake ? 'is awake' : 'sleeps'}, and has cost ${dollars(monthSoFar)}`;

@@ -7,7 +7,9 @@ import { causesOf } from './causes.ts';
 
 /** What lets the cluster sleep, by the label `reason` of the metrics. */
 const WAYS_OUT: Readonly<Record<string, ComponentChildren>> = {
-  stream: 'Watch by a WebSocket, as the client of edgetcd does: the member sleeps meanwhile.',
+  stream:
+    'Watch by a WebSocket: the member sleeps meanwhile. The client of edgetcd needs the option ' +
+    'webSocket for that in Node 20, which has no WebSocket, and beside the option fetch.',
   write: 'Write several keys in one transaction, and only values that have changed.',
   read: 'Watch keys instead of reading them again and again. This page may have read them, too.',
   login: 'Keep a token, and use it for further requests.',

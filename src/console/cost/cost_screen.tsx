@@ -1,6 +1,6 @@
 import { CircleDollarSign, RefreshCw } from 'lucide-preact';
 import { type Cost as Costs, PLAN_DOLLARS } from '../../browse/cost.ts';
-import { dayOnFreePlan } from '../../browse/free_plan.ts';
+import { dayOnFreePlan, NOT_COUNTED } from '../../browse/free_plan.ts';
 import { atMeasuredRate, measuredNote, measuredTime } from '../../browse/measured_cost.ts';
 import { type NamedCost, withNamed } from '../../browse/named_cost.ts';
 import { billing } from '../../shared/config/prices.ts';
@@ -77,6 +77,7 @@ function FreePlan({ cost }: { readonly cost: Costs }) {
           )}
         </p>
       ))}
+      <p>{NOT_COUNTED}</p>
     </section>
   );
 }
