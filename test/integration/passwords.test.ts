@@ -383,6 +383,71 @@ describe.each([
     }));
 });
 
+describe('setting the same password again', () => {
+  it.each([
+    ['reads', RANGE],
+    ['writes', PUT],
+    ['reads of a named cluster', ROOM + RANGE],
+  ])('fails none of the %s in flight', (_, path) =>
+    secured({}, async (site, slow) => {
+      const statuses = new Set<number>();
+      let isOn = true;
+      const callers = MEMBERS.map(async (name) => {
+        const at = path.startsWith(ROOM) ? {} : { 'x-etcd-endpoint': name };
+        for (; isOn; await slow.sleep(5)) statuses.add(await statusOf(site, path, ANN, KEY, at));
+      });
+      for (const name of [...MEMBERS, ...MEMBERS]) {
+        await changePassword(site, ANN_PASSWORD, { 'x-etcd-endpoint': name });
+      }
+      isOn = false;
+      await Promise.all(callers);
+      expect([...statuses]).toEqual([200]);
+    }),
+  );
+
+  it.each([0, REST_MS])(
+    'keeps a waiter, and the streams of keepalives and watches, after %i ms',
+    (ms) =>
+      secured({}, async (site, slow) => {
+        const lock = (lease: number) =>
+          post(site, '/v3/lock/lock', ANN, { name_utf8: 'app/l', lease });
+        for (const ID of [1, 2]) await statusOf(site, '/v3/lease/grant', ANN, { ID, TTL: 3_600 });
+        const renewals = await openSocket(site, '/v3/lease/keepalive', ANN);
+        const watches = await openSocket(site, '/v3/watch', ANN);
+        const useStreams = async () => {
+          renewals.send({ ID: 1 });
+          watches.send({ create_request: KEY });
+          await slow.sleep(1_000);
+        };
+        await useStreams();
+        await slow.sleep(ms);
+        const { key } = (await (await lock(1)).json()) as { key: string };
+        const waiter = lock(2);
+        await slow.sleep(1_000);
+        await changePassword(site, ANN_PASSWORD);
+        expect(await statusOf(site, '/v3/lock/unlock', ANN, { key })).toBe(200);
+        expect(await (await waiter).json()).toHaveProperty('key');
+        await useStreams();
+        expect(renewals.received.filter((line) => line.includes('"TTL":"3600"'))).toHaveLength(2);
+        expect(watches.received.map((line) => line.includes('canceled'))).toEqual([false, false]);
+        await changePassword(site);
+        await slow.sleep(1_000);
+        await useStreams();
+        expect(
+          `${renewals.received.at(-1)} ${watches.received.at(-1)}`.split(INVALID),
+        ).toHaveLength(3);
+      }),
+  );
+
+  it("ends the user's tokens, as in etcd", () =>
+    secured({}, async (site) => {
+      const login = await post(site, LOGIN, '', { name: 'ann', password: ANN_PASSWORD });
+      const { token } = (await login.json()) as { token: string };
+      await changePassword(site, ANN_PASSWORD);
+      expect(await atEach(site, RANGE, token)).toEqual([401, 401, 401]);
+    }));
+});
+
 describe('a session with a password that becomes right after a hibernation', () => {
   const asRoot = (site: Site, path: string) => statusOf(site, `/v3/auth/${path}`, ROOT, {});
 

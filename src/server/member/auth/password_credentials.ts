@@ -3,7 +3,7 @@ import type { PasswordCredential } from '../../../shared/api/call.ts';
 import type { ReaderNode } from '../raft_node/reader_node.ts';
 import type { CredentialCache } from './credential_cache.ts';
 import type { KnownPasswords } from './known_passwords.ts';
-import { readReceipt, receiptOf } from './receipts.ts';
+import { hasPasswordOf, readReceipt, receiptOf } from './receipts.ts';
 
 /**
  * Turns the password of a request, or its receipt, into a credential. Unlike a login, that writes
@@ -52,10 +52,12 @@ export class PasswordCredentials {
   }
 
   /** Whether the user still has the password. Reads a row only after a change of users. */
-  holds({ username, passwordRevision, authRevision }: PasswordCredential): boolean {
+  holds({ username, passwordRevision, authRevision, receipt }: PasswordCredential): boolean {
     const { auth } = this.#node.machine;
     if (auth.revision === authRevision) return true;
-    return auth.user(username)?.passwordRevision === passwordRevision;
+    const user = auth.user(username);
+    if (user === null) return false;
+    return user.passwordRevision === passwordRevision || hasPasswordOf(receipt, user);
   }
 
   async #verifyHere(token: string): Promise<PasswordCredential | null> {
@@ -68,7 +70,7 @@ export class PasswordCredentials {
     const user = auth.user(username);
     const isRight = sent
       ? await this.#known.matches(sent, user?.passwordHash ?? null)
-      : user !== null && receiptOf(user) === token;
+      : user !== null && hasPasswordOf(token, user);
     if (!isRight || user === null) return null;
     const { passwordRevision } = user;
     const receipt = receiptOf(user);

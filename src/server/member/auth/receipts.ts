@@ -12,7 +12,7 @@ import type { User } from '../../state/auth/auth_records.ts';
  * has it as `receipt`, which no client can set.
  */
 
-const FORM = /^receipt (\d+) \w+ (.*)$/s;
+const FORM = /^receipt (\d+) (\w+) (.*)$/s;
 
 /** Stands for a password that was wrong, or that no member has verified. */
 const NO_RECEIPT = 'receipt';
@@ -23,8 +23,13 @@ export function receiptOf({ name, passwordRevision, passwordHash }: User): strin
 
 /** Null for any other text. */
 export function readReceipt(token: string): { user: string; passwordRevision: number } | null {
-  const [, revision, user] = FORM.exec(token) ?? [];
+  const [, revision, , user] = FORM.exec(token) ?? [];
   return user === undefined ? null : { user, passwordRevision: Number(revision) };
+}
+
+/** Whether the user has the password of the receipt, if only because it was set again. */
+export function hasPasswordOf(receipt: string, { passwordHash }: User): boolean {
+  return FORM.exec(receipt)?.[2] === digestOf(passwordHash);
 }
 
 /** Whether an earlier instance has removed the password of this context. */

@@ -1,4 +1,5 @@
 import type { DescMessage, DescMethod, MessageInitShape } from '@bufbuild/protobuf';
+import type { UserPassword } from '../../../shared/api/auth/password.ts';
 import { subjectProblem } from '../../../shared/api/auth/subject.ts';
 import type { CallContext } from '../../../shared/api/call.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
@@ -41,8 +42,8 @@ function changes(member: RunningMember): Route[] {
     change(member, method.authDisable, 'authDisable'),
     change(member, method.userAdd, 'authUserAdd', (request) => hashedUser(member, request)),
     change(member, method.userDelete, 'authUserDelete'),
-    change(member, method.userChangePassword, 'authUserChangePassword', (request) =>
-      hashedPassword(member, request),
+    change(member, method.userChangePassword, 'authUserChangePassword', (request, context) =>
+      hashedPassword(member, request, context),
     ),
     change(member, method.userGrantRole, 'authUserGrantRole'),
     change(member, method.userRevokeRole, 'authUserRevokeRole'),
@@ -66,11 +67,11 @@ function change<C extends Case, I extends DescMessage, O extends DescMessage>(
   member: RunningMember,
   method: DescMethod & { readonly input: I; readonly output: O },
   name: C,
-  prepare?: (request: RequestOf<C>) => RequestOf<C> | Promise<RequestOf<C>>,
+  prepare?: (request: RequestOf<C>, context: CallContext) => RequestOf<C> | Promise<RequestOf<C>>,
 ): Route {
   return unary(method, async (request, context) => {
     const given = request as RequestOf<C>;
-    const value = prepare ? await prepare(given) : given;
+    const value = prepare ? await prepare(given, context) : given;
     return member.commit<MessageInitShape<O>>({ case: name, value } as Command['request'], context);
   });
 }
@@ -83,10 +84,30 @@ async function hashedUser(member: RunningMember, request: AuthUserAddRequest) {
 }
 
 /** If the request has no password, its own hash is used. */
-async function hashedPassword(member: RunningMember, request: AuthUserChangePasswordRequest) {
-  const { password } = request;
-  const hash = password === '' ? ownHash(request) : await passwordHash(member, password);
+async function hashedPassword(
+  member: RunningMember,
+  request: AuthUserChangePasswordRequest,
+  context: CallContext,
+) {
+  const { name, password } = request;
+  const hash =
+    password === ''
+      ? ownHash(request)
+      : ((await unchangedHash(member, { user: name, password }, context)) ??
+        (await passwordHash(member, password)));
   return { ...request, password: '', hashedPassword: hash };
+}
+
+/**
+ * The user's hash, if it is one of this password. Calls in flight and open streams recognize their
+ * password by that hash, so a new salt would end them.
+ */
+async function unchangedHash(member: RunningMember, sent: UserPassword, context: CallContext) {
+  await member.consensus.linearizable(context);
+  const { access, passwords } = member.authentication;
+  const hash = member.machine.auth.user(sent.user)?.passwordHash;
+  if (hash === undefined || passwords.isOutdated(hash)) return null;
+  return (await access.knownPasswords.matches(sent, hash, context)) ? hash : null;
 }
 
 function passwordHash(member: RunningMember, password: string): Promise<string> {
