@@ -8,6 +8,7 @@ import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
 import { limits } from '../../shared/config.ts';
 import { utf8 } from '../../shared/lib/bytes.ts';
 import { WatchStream } from './grpc_watch_stream.ts';
+import { NamedClusters } from './named_clusters.ts';
 import { WatchBroadcasts } from './watch_broadcasts.ts';
 
 const NOBODY: CallContext = { token: null, timeoutMs: null, requireLeader: false };
@@ -209,6 +210,83 @@ describe('current watches', () => {
     upstream.call(0).end(EtcdError.of('timeoutDueToConnectionLost'));
     const end = 'end etcdserver: request timed out, possibly due to connection lost';
     expect([a.received, b.received]).toEqual([[end], [end]]);
+  });
+});
+
+describe('a new watch on a shared stream of a named cluster', () => {
+  const ANN = { ...NOBODY, token: 'Basic YTpi' };
+  const REFUSAL =
+    /^-1@- created canceled .* Unauthenticated desc = etcdserver: invalid auth token$/;
+
+  /** The first client opens the stream, which is the check of its credential. */
+  function shared(context: CallContext = ANN) {
+    ({ broadcasts } = new NamedClusters(() => upstream).of('room'));
+    const [a, b] = [connect(context), connect(context)];
+    a.watch('k');
+    const call = upstream.call(0);
+    call.answer(5, { watchId: 1n, created: true });
+    expect(upstream.calls).toHaveLength(1);
+    return { a, b, call };
+  }
+
+  it('gets nothing until the cluster has confirmed its credential, and then misses nothing', () => {
+    const { a, b, call } = shared();
+    b.watch('other');
+    call.answer(5, { watchId: 2n, created: true });
+    call.event(6, 2n);
+    call.event(7, 1n);
+    expect([a.received, b.received]).toEqual([['0@5 created', '0@7 event 7'], []]);
+    expect(upstream.call(1).context.token).toBe(ANN.token);
+    upstream.call(1).end(null);
+    call.event(8, 2n);
+    expect(b.received).toEqual(['0@5 created', '0@6 event 6', '0@8 event 8']);
+  });
+
+  it.each([
+    ['the same key', 'k', 1n],
+    ['another key', 'other', 2n],
+  ])('of %s is refused after its credential has ended, and no other watch', (_, key, id) => {
+    const { a, b, call } = shared();
+    b.watch(key);
+    call.answer(5, { watchId: 2n, created: true });
+    call.answer(5, { watchId: -1n });
+    call.event(6, id);
+    upstream.call(1).end(EtcdError.of('invalidAuthToken'));
+    call.event(7, id);
+    a.watch('third');
+    upstream.call(2).end(EtcdError.of('invalidAuthToken'));
+    call.event(8, 1n);
+    expect(b.received).toEqual([expect.stringMatching(REFUSAL)]);
+    expect(a.received.slice(-2)).toEqual([expect.stringMatching(REFUSAL), '0@8 event 8']);
+    expect(broadcasts.sharedCount).toBe(1);
+  });
+
+  it('shares a check that is in flight, and relies on no earlier one', () => {
+    const { b } = shared();
+    for (const key of ['x', 'y', 'z']) b.watch(key);
+    expect(upstream.calls).toHaveLength(2);
+    upstream.call(1).end(null);
+    b.watch('later');
+    expect(upstream.calls).toHaveLength(3);
+  });
+
+  it.each([
+    ['fails', () => upstream.call(1).end(EtcdError.of('noLeader'))],
+    ['gets no answer', () => vi.advanceTimersByTime(grpcProxyLimits.joinMs)],
+  ])('takes a stream of its own if the check %s', (_, fail) => {
+    const { b, call } = shared();
+    b.watch('other');
+    call.answer(5, { watchId: 2n, created: true });
+    call.event(6, 2n);
+    fail();
+    expect([upstream.calls.length, b.received]).toEqual([3, []]);
+    upstream.call(2).answer(7, { watchId: 0n, created: true });
+    expect(b.received).toEqual(['0@7 created']);
+  });
+
+  it('needs no check without a credential', () => {
+    shared(NOBODY).b.watch('other');
+    expect(upstream.calls).toHaveLength(1);
   });
 });
 

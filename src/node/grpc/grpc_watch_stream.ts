@@ -1,7 +1,7 @@
 import { create, toBinary } from '@bufbuild/protobuf';
 import { isPassword } from '../../shared/api/auth/password.ts';
 import type { CallContext } from '../../shared/api/call.ts';
-import { EtcdError } from '../../shared/api/errors/error.ts';
+import { Code, ERRORS, EtcdError } from '../../shared/api/errors/error.ts';
 import {
   type ResponseHeader,
   type WatchCreateRequest,
@@ -28,6 +28,8 @@ import { type Creation, WatchOutbox } from './watch_outbox.ts';
 import { ProgressNotices, UpstreamProgress } from './watch_progress.ts';
 
 const ID_IN_USE = 'mvcc: duplicate watch ID provided on the WatchStream';
+/** As at etcd, such a token fails only the new watch, and not the others of the stream. */
+const INVALID_TOKEN = `rpc error: code = Unauthenticated desc = ${ERRORS.invalidAuthToken[1]}`;
 const METHOD = must(methodOf('/v3/watch'), 'watches are served');
 
 /** What a watch stream needs from the gRPC proxy. */
@@ -201,6 +203,12 @@ export class WatchStream {
         // The password may be right by now, or the owner may have set the same one again.
         else if (isPassword(this.#context.token)) this.#createOwn(creation, request);
         else this.#reject(creation, fields);
+        this.#advance();
+      },
+      unconfirmed: ({ code }) => {
+        this.#unsubscribe(watchId);
+        if (code === Code.unauthenticated) this.#reject(creation, { cancelReason: INVALID_TOKEN });
+        else this.#createOwn(creation, request);
         this.#advance();
       },
       lost: (error) => this.#end(error),

@@ -13,6 +13,7 @@ import { limits } from '../../shared/config.ts';
 import { must } from '../../shared/lib/assert.ts';
 import { mapKey } from '../../shared/lib/bytes.ts';
 import type { Upstream, UpstreamCall } from '../front/upstream.ts';
+import type { CredentialCheck } from './credential_check.ts';
 import {
   type Chunks,
   decodeHead,
@@ -30,6 +31,8 @@ export interface Subscriber {
   response(chunks: Chunks, header: ResponseHeader | undefined): void;
   /** The cluster has rejected or cancelled the watch. */
   over(response: WatchResponse): void;
+  /** The cluster has not confirmed the credential. The subscriber gets nothing, and must leave. */
+  unconfirmed(error: EtcdError): void;
   /** The connection to the cluster is lost. */
   lost(error: EtcdError | null): void;
 }
@@ -68,7 +71,8 @@ interface SharedWatch {
  * 3. The subscriber starts at this revision, and gets the same responses as the others from then
  *    on.
  *
- * Before that the cluster checks its token, which may have ended since it created the watch.
+ * Before that the cluster checks its token, which may have ended since it created the watch. A
+ * named cluster does not, so there each new subscriber also waits for a {@link CredentialCheck}.
  */
 export class WatchBroadcast {
   readonly progress = new UpstreamProgress(() =>
@@ -82,11 +86,23 @@ export class WatchBroadcast {
   readonly #creating: ((response: WatchResponse) => void)[] = [];
   readonly #joiner = new FragmentJoiner();
   readonly #hasToken: boolean;
+  readonly #check: CredentialCheck | null;
+  /** Until then, the opening of the stream is the check of the credential. */
+  #hasResponded = false;
   #lastId = 0n;
   #over = false;
 
-  /** @param emptied called when the last subscriber has left, or the stream has ended */
-  constructor(upstream: Upstream, context: CallContext, emptied: () => void) {
+  /**
+   * @param check null if the cluster checks the credential of each new watch itself
+   * @param emptied called when the last subscriber has left, or the stream has ended
+   */
+  constructor(
+    upstream: Upstream,
+    context: CallContext,
+    check: CredentialCheck | null,
+    emptied: () => void,
+  ) {
+    this.#check = check;
     this.#emptied = emptied;
     this.#hasToken = context.token !== null;
     this.#call = upstream.open(
@@ -114,6 +130,30 @@ export class WatchBroadcast {
 
   /** @returns a function that ends the subscription; the subscriber gets nothing after it */
   follow(request: WatchCreateRequest, subscriber: Subscriber): () => void {
+    if (this.#check === null || !this.#hasResponded) return this.#follow(request, subscriber);
+    // The watch starts beside the check, which then costs no round trip of its own.
+    let held: (() => void)[] | null = [];
+    let hasLeft = false;
+    const pass = (act: () => void) => (held === null ? act() : void held.push(act));
+    const unfollow = this.#follow(request, {
+      ...subscriber,
+      created: (header) => pass(() => subscriber.created(header)),
+      response: (chunks, header) => pass(() => subscriber.response(chunks, header)),
+      over: (response) => pass(() => subscriber.over(response)),
+    });
+    const leave = () => {
+      hasLeft = true;
+      unfollow();
+    };
+    this.#check.request((error) => {
+      const acts = error === null ? (held ?? []) : [() => subscriber.unconfirmed(error)];
+      if (error === null) held = null;
+      for (const act of acts) if (!hasLeft) act();
+    });
+    return leave;
+  }
+
+  #follow(request: WatchCreateRequest, subscriber: Subscriber): () => void {
     const identity = identityOf(request);
     const known = this.#byIdentity.get(identity);
     const watch = known ?? this.#open(identity, request);
@@ -184,6 +224,7 @@ export class WatchBroadcast {
   }
 
   #received(received: Received): void {
+    this.#hasResponded = true;
     const chunks = this.#joiner.add(received);
     if (chunks === null) return;
     const { head } = received;
