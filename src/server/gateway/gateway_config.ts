@@ -1,4 +1,6 @@
 import { bindingRolesOf } from '../../shared/api/auth/binding_roles.ts';
+import { clusterKeyProblem, secretProblem } from '../../shared/api/auth/public_secrets.ts';
+import { signedTokenProblem } from '../../shared/api/auth/token_config.ts';
 import type { BackupBucket, OwningNamespace } from '../../shared/api/backup/backup.ts';
 import type { MemberRpc } from '../../shared/api/call.ts';
 import { type Jurisdiction, readPlacement } from '../../shared/api/placement/jurisdiction.ts';
@@ -125,6 +127,24 @@ export interface Settings {
 /** {@link Settings.open}, for a caller that must not fail on an error in another variable. */
 export function isOpen(env: GatewayVariables): boolean {
   return env.ALLOW_NONE_AUTHENTICATION === 'yes';
+}
+
+/** The variables that clients or peers prove to know. */
+const SECRETS = [
+  'EDGETCD_CERTIFICATE_KEY',
+  'EDGETCD_DISCOVERY_SECRET',
+  'EDGETCD_METRICS_TOKEN',
+  'EDGETCD_OPERATOR_TOKEN',
+  'PEER_SECRET',
+];
+
+/** A message for each variable that accepts no token, because its value is public. */
+export function publicSecretsOf(env: GatewayVariables): string[] {
+  return [
+    clusterKeyProblem(env.EDGETCD_CLUSTER_KEY),
+    signedTokenProblem(env),
+    ...SECRETS.map((name) => secretProblem(name, Reflect.get(env, name))),
+  ].filter((problem) => problem !== null);
 }
 
 /** @throws SettingsError */

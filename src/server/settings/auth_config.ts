@@ -1,7 +1,8 @@
+import { secretProblem } from '../../shared/api/auth/public_secrets.ts';
+import { type TokenConfig, tokenConfig } from '../../shared/api/auth/token_config.ts';
 import { defaults, limits } from '../../shared/config.ts';
 import { utf8 } from '../../shared/lib/bytes.ts';
 import type { EnvReader } from '../../shared/lib/env_reader.ts';
-import { type TokenConfig, tokenConfig } from './token_config.ts';
 
 /** The variables that control the clients' access. */
 export interface AuthEnv {
@@ -44,13 +45,21 @@ export function authConfig(
     rootPassword: rootPassword(read),
     open: read.text('ALLOW_NONE_AUTHENTICATION') === 'yes',
     // A named cluster has users of its own, which the deployment's certificates do not name.
-    certificateKey: isNamed ? null : read.text('EDGETCD_CERTIFICATE_KEY'),
+    certificateKey: isNamed ? null : certificateKey(read),
   };
+}
+
+function certificateKey(read: EnvReader<keyof AuthEnv>): string | null {
+  const key = read.text('EDGETCD_CERTIFICATE_KEY');
+  return secretProblem('EDGETCD_CERTIFICATE_KEY', key) === null ? key : null;
 }
 
 function rootPassword(read: EnvReader<keyof AuthEnv>): string | null {
   const password = read.text('ETCD_ROOT_PASSWORD');
-  if (password !== null && utf8(password).length > limits.authPasswordBytesMax) {
+  // Without it an open cluster would stay open, so the member does not start.
+  const problem = secretProblem('ETCD_ROOT_PASSWORD', password);
+  if (problem !== null) read.refuse(problem);
+  else if (password !== null && utf8(password).length > limits.authPasswordBytesMax) {
     read.refuse(`ETCD_ROOT_PASSWORD must have at most ${limits.authPasswordBytesMax} bytes`);
   }
   return password;

@@ -1,7 +1,7 @@
 import { isPassword } from '../../../shared/api/auth/password.ts';
+import { provesSecret, secretProblem } from '../../../shared/api/auth/public_secrets.ts';
 import { ANONYMOUS, type MemberRpc } from '../../../shared/api/call.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
-import { equalSecrets } from '../../../shared/lib/constant_time.ts';
 import { admitted, tokenOf } from '../call_context.ts';
 import type { Deployment } from '../deployment.ts';
 import { textError } from '../http/responses.ts';
@@ -17,6 +17,8 @@ export async function requireMetricsAccess(request: Request, site: Deployment): 
   if (open) return;
   if (metricsToken !== null && hasSecret(request.headers, metricsToken)) return;
   if (await isRoot(request, site)) return;
+  const problem = secretProblem('EDGETCD_METRICS_TOKEN', metricsToken);
+  if (problem !== null) throw new EtcdError(Code.unauthenticated, `edgetcd: ${problem}`);
   if (metricsToken !== null) throw EtcdError.of('invalidAuthToken');
   throw new EtcdError(
     Code.unavailable,
@@ -53,14 +55,18 @@ async function isRoot({ headers }: Request, site: Deployment): Promise<boolean> 
 /** Whether a request carries `Authorization: Bearer <secret>`; null if it has no such header. */
 export function hasSecret(headers: Headers, secret: string): boolean | null {
   const [, given] = /^Bearer (.+)$/i.exec(headers.get('authorization') ?? '') ?? [];
-  return given === undefined ? null : equalSecrets(given, secret);
+  return given === undefined ? null : provesSecret(given, secret);
 }
 
 /** The error for a request without the secret of the peers, or null. */
 export function rejectPeer({ headers }: Request, secret: string): Response | null {
   const isPeer = hasSecret(headers, secret);
   if (isPeer === null) return textError(401, 'the peer secret is required');
-  return isPeer ? null : textError(403, 'the peer secret is another one here');
+  if (isPeer) return null;
+  return textError(
+    403,
+    secretProblem('PEER_SECRET', secret) ?? 'the peer secret is another one here',
+  );
 }
 
 /**
@@ -78,5 +84,9 @@ export function operatorRefusal(
     return textError(503, `${what} are closed: ${words}`);
   }
   if (hasSecret(headers, operatorToken)) return null;
-  return textError(401, 'the request needs the EDGETCD_OPERATOR_TOKEN as a bearer token');
+  const problem = secretProblem('EDGETCD_OPERATOR_TOKEN', operatorToken);
+  return textError(
+    401,
+    problem ?? 'the request needs the EDGETCD_OPERATOR_TOKEN as a bearer token',
+  );
 }

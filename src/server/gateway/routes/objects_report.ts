@@ -16,7 +16,7 @@ import { defaults } from '../../../shared/config.ts';
 import { wallClock } from '../../../shared/lib/timers.ts';
 import { objectName } from '../cluster_members.ts';
 import type { Deployment } from '../deployment.ts';
-import type { GatewayEnv, Settings } from '../gateway_config.ts';
+import { type GatewayEnv, publicSecretsOf, type Settings } from '../gateway_config.ts';
 import { CORS_HEADERS } from '../http/cors.ts';
 import { requireMetricsAccess } from './metrics_auth.ts';
 
@@ -42,6 +42,7 @@ export async function reportObjects(
     founders: recorded?.founders[0] ?? null,
     found: searches.flatMap(({ found }) => found),
     split: searches[0]?.split ?? null,
+    publicSecrets: publicSecretsOf(env),
   };
   return Response.json({ objects }, { headers: CORS_HEADERS });
 }

@@ -1,3 +1,4 @@
+import { secretProblem } from '../../../shared/api/auth/public_secrets.ts';
 import type { Admission } from '../../../shared/api/call.ts';
 import { asOperator } from '../../../shared/api/clusters/access.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
@@ -38,6 +39,8 @@ export function admitOwner(request: Request, env: GatewayEnv): Admission | Respo
         `least ${limits.ownerSecretCharsMin} characters: see docs/operation/production.md`,
     );
   }
+  const problem = secretProblem('EDGETCD_OPERATOR_TOKEN', secret);
+  if (problem !== null) return refusal(Code.permissionDenied, problem);
   const { token } = pageContext(request, false);
   if (token !== null && equalSecrets(token, secret)) return asOperator(secret);
   return refusal(

@@ -1,3 +1,4 @@
+import { secretProblem } from '../../../shared/api/auth/public_secrets.ts';
 import {
   isRefusal,
   type KeysMethod,
@@ -106,7 +107,8 @@ async function failedNew(answer: Response): Promise<Response> {
 
 function deniedAccess({ headers }: Request, { secret }: DiscoverySettings): Response | null {
   if (secret === null || hasSecret(headers, secret)) return null;
-  return textError(401, 'a secret is required to make a discovery token', {
+  const problem = secretProblem('EDGETCD_DISCOVERY_SECRET', secret);
+  return textError(401, problem ?? 'a secret is required to make a discovery token', {
     'WWW-Authenticate': 'Bearer',
   });
 }

@@ -97,6 +97,8 @@ export interface ObjectsReport {
   }[];
   /** The members of two histories of the served cluster. Release 0.5.0 leaves it out. */
   readonly split?: readonly (readonly string[])[] | null;
+  /** Messages about variables that have a public key for a secret. Absent up to 0.11.0. */
+  readonly publicSecrets?: readonly string[];
 }
 
 /** The value of ETCD_INITIAL_CLUSTER for members of one deployment. */

@@ -1,10 +1,17 @@
-import { parseDuration } from '../../shared/lib/duration.ts';
-import { SettingsError } from '../../shared/lib/env_reader.ts';
+import { decodeProtectedHeader } from 'jose';
+import { parseDuration } from '../../lib/duration.ts';
+import { SettingsError } from '../../lib/env_reader.ts';
+import { signingSecretProblem } from './public_secrets.ts';
 
 /** The kind of token that a client gets for its password. */
 export type TokenConfig =
   /** Random tokens, which the cluster stores. */
-  | { readonly kind: 'simple'; readonly ttlMs: number }
+  | {
+      readonly kind: 'simple';
+      readonly ttlMs: number;
+      /** Why the signed tokens that the variable asks for are not used. */
+      readonly problem?: string;
+    }
   /** Signed tokens, which no member stores. */
   | {
       readonly kind: 'jwt';
@@ -39,7 +46,41 @@ export function tokenConfig(
   const privateKey = key('priv-key');
   if (publicKey === null && privateKey === null)
     throw wrong('neither pub-key nor priv-key is given');
-  return { kind, algorithm, publicKey, privateKey, ttlMs: ttlOf(options.get('ttl')) };
+  const ttlMs = ttlOf(options.get('ttl'));
+  const secret = algorithm.startsWith('HS') ? (privateKey ?? publicKey) : null;
+  const problem = secret === null ? null : signingSecretProblem(algorithm, secret);
+  // The members keep running, so that passwords and the deployment's other credentials work.
+  if (problem !== null) return { kind: 'simple', ttlMs, problem };
+  return { kind, algorithm, publicKey, privateKey, ttlMs };
+}
+
+/** The `problem` of ETCD_AUTH_TOKEN among these variables, or null. */
+export function signedTokenProblem(variables: object): string | null {
+  const variable = (name: string) => {
+    const value: unknown = Reflect.get(variables, name);
+    return typeof value === 'string' ? value : undefined;
+  };
+  try {
+    const config = tokenConfig(variable('ETCD_AUTH_TOKEN'), 0, variable);
+    return (config.kind === 'simple' && config.problem) || null;
+  } catch (error) {
+    // No member starts with such a value, and each says why.
+    if (error instanceof SettingsError) return null;
+    throw error;
+  }
+}
+
+/**
+ * Tells the signer of a JWT why its public key verifies nothing. Null for other tokens: one with
+ * HS256 may be that of an earlier login, whose client logs in again only after etcd's own error.
+ */
+export function problemFor(token: string, config: TokenConfig): string | null {
+  if (config.kind !== 'simple' || config.problem === undefined) return null;
+  try {
+    return decodeProtectedHeader(token).alg?.startsWith('HS') ? null : config.problem;
+  } catch {
+    return null;
+  }
 }
 
 const OPTIONS: ReadonlySet<string> = new Set(['pub-key', 'priv-key', 'sign-method', 'ttl']);
