@@ -76,7 +76,9 @@ function* encodedIn(text: string): Iterable<Uint8Array> {
   for (const word of words) yield fromBase64(word);
   for (const word of words.add(joined.replace(/0x|[:,"'[\]{}]/g, ''))) {
     if (!/^([\da-f]{2})+$/i.test(word)) continue;
-    yield Uint8Array.from(word.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
+    yield new Uint8Array(word.length / 2).map((_, i) =>
+      Number.parseInt(word.slice(2 * i, 2 * i + 2), 16),
+    );
   }
 }
 
@@ -84,7 +86,7 @@ function* encodedIn(text: string): Iterable<Uint8Array> {
 function fromBase64(word: string): Uint8Array {
   const whole = word.length % 4 === 1 ? word.slice(0, -1) : word;
   const chars = atob(whole.replaceAll('-', '+').replaceAll('_', '/'));
-  return Uint8Array.from(chars, (char) => char.charCodeAt(0));
+  return new Uint8Array(chars.length).map((_, i) => chars.charCodeAt(i));
 }
 
 /** Null unless the bytes are printable text. */
@@ -95,17 +97,18 @@ function asciiOf(bytes: Uint8Array): string | null {
 
 function binaryForm(bytes: Uint8Array): PublicKeyForm | null {
   // RFC 4253: the length of the key's type, and then that type.
-  const type = new TextDecoder().decode(bytes.subarray(4, 10));
-  if (numberOf(bytes.subarray(0, 3)) === 0n && /^(ssh|ecdsa|sk)-/.test(type)) return 'ssh';
-  return derForm(bytes) ?? (isCurvePoint(bytes) ? 'other' : null);
+  const type =
+    bytes[0] === 0 && numberOf(bytes.subarray(0, 3)) === 0n && asciiOf(bytes.subarray(4, 10));
+  if (type && /^(ssh|ecdsa|sk)-/.test(type)) return 'ssh';
+  return isCurvePoint(bytes) ? 'other' : derForm(bytes);
 }
 
 const [INTEGER, BIT_STRING, OID, SEQUENCE, TAGGED] = [0x02, 0x03, 0x06, 0x30, 0xa0];
 
 /** Private keys have other shapes: they begin with a version, or have an octet string. */
 function derForm(bytes: Uint8Array): PublicKeyForm | null {
-  const [outer] = elementsOf(bytes);
-  if (outer?.tag !== SEQUENCE) return null;
+  const outer = bytes[0] === SEQUENCE && elementsOf(bytes)[0];
+  if (!outer) return null;
   const parts = elementsOf(outer.content);
   const has = (...tags: readonly number[]) => parts.map(({ tag }) => tag).join() === tags.join();
   const namesAlgorithm = parts.at(-2)?.content[0] === OID;
