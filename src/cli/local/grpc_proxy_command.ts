@@ -60,8 +60,8 @@ function upstreamsOf(
   urls: readonly string[],
   upstream: SessionPool,
   dial: Dial,
-): Pick<GrpcProxyOptions, 'upstream' | 'named'> {
+): Pick<GrpcProxyOptions, 'upstream' | 'named' | 'isNamed'> {
   if (!urls.some(isClusterUrl)) return { upstream, named: namedUpstreams(urls, upstream, dial) };
   const deployment = new SessionPool(new FixedEndpoints(urls.map(deploymentUrl), dial));
-  return { upstream: new NamedUpstream(upstream, deployment) };
+  return { upstream: new NamedUpstream(upstream, deployment), isNamed: true };
 }

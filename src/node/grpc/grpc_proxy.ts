@@ -14,6 +14,8 @@ import { WatchBroadcasts } from './watch_broadcasts.ts';
 
 export interface GrpcProxyOptions extends Pick<ServiceHost, 'listedUrl' | 'dataDirectory'> {
   readonly upstream: Upstream;
+  /** That cluster is a named one. */
+  readonly isNamed?: boolean;
   /** Of the writes on their way to that cluster. By default it is a member beside this process. */
   readonly writeBytesMax?: number;
   /** Connects to a named cluster. Without it the proxy serves only one cluster. */
@@ -36,7 +38,7 @@ export class GrpcProxy extends GrpcServer {
     super(pages);
     const { ownWriteBytesMax, writeBytesMax } = grpcProxyLimits;
     const upstream = new PacedUpstream(options.upstream, options.writeBytesMax ?? ownWriteBytesMax);
-    const broadcasts = new WatchBroadcasts(upstream);
+    const broadcasts = new WatchBroadcasts(upstream, options.isNamed);
     this.#upstream = upstream;
     this.#named = new NamedClusters(
       named ? (name) => new PacedUpstream(named(name), writeBytesMax) : null,
