@@ -225,6 +225,8 @@ describe('each screen does its work', () => {
     await page.getByRole('cell', { name: /Rows written/ }).waitFor();
     await page.getByText(/younger than an hour\./).waitFor();
     await page.getByText(/ of 100,000 rows written/).waitFor();
+    await page.getByText(/ of 100,000 requests of the Worker/).waitFor();
+    await page.getByText(/^Not counted: .* cache/).waitFor();
     expect(site.reports).toEqual([]);
   });
 });
