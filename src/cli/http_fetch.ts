@@ -32,7 +32,8 @@ export function fetchWith(profile: Profile, tls = tlsOf(profile)): Fetch {
     const isTls = url.startsWith('https:');
     // An import would also load the platform's fetch, for an export of this module.
     const { request } = process.getBuiltinModule(isTls ? 'node:https' : 'node:http');
-    if (isTls) agent ??= agentOf(tls ?? new TlsContext(DEFAULT_TLS, ignore));
+    if (isTls && (tls !== null || !usesNodesProxy()))
+      agent ??= agentOf(tls ?? new TlsContext(DEFAULT_TLS, ignore));
     const [, socket, path] = BY_SOCKET.exec(url) ?? [];
     const options = {
       ...(socket && { socketPath: decodeURIComponent(socket), hostname: 'localhost', path }),
@@ -67,6 +68,17 @@ export function tlsOf({ cacert, cert, key, insecure_skip_tls_verify }: Profile):
     verifiesServers: !insecure_skip_tls_verify,
   };
   return new TlsContext(settings, ignore);
+}
+
+/**
+ * Whether the user has told Node to use `HTTPS_PROXY`, by `NODE_USE_ENV_PROXY`. Only Node's own
+ * agent does that, and it takes none of a command's flags for TLS.
+ */
+export function usesNodesProxy(): boolean {
+  const { proxyEnv } = process.getBuiltinModule('node:https').globalAgent.options as {
+    readonly proxyEnv?: NodeJS.ProcessEnv;
+  };
+  return Boolean(proxyEnv?.['https_proxy'] || proxyEnv?.['HTTPS_PROXY']);
 }
 
 /** A command needs no warning, because the error of its request has the cause. */

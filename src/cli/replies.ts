@@ -7,12 +7,18 @@ export class Replies {
   scheme: '' | 'Bearer ' = '';
   /** Whether a path of the owner's route was not found, so that the Worker may lack the route. */
   mayLackRoute = false;
+  #hasAsked = false;
   #hasAny = false;
   #hasMark = false;
 
   /** Whether a server has responded, but never with the headers of etcd's gateway. */
   get areForeign(): boolean {
     return this.#hasAny && !this.#hasMark;
+  }
+
+  /** Whether the command has sent a request, and no server has responded to any. */
+  get areMissing(): boolean {
+    return this.#hasAsked && !this.#hasAny;
   }
 
   /** The same fetch, which repeats a request that a guard has refused for lack of the scheme. */
@@ -26,6 +32,7 @@ export class Replies {
         headers: { ...headers, authorization: `Bearer ${token}` },
       });
       const isKnown = this.scheme !== '';
+      this.#hasAsked = true;
       let response = await fetch(url, isBare && isKnown ? withScheme() : init);
       const isRefused = response.status === 400 || response.status === 401;
       const wantsScheme =

@@ -16,6 +16,7 @@ import {
 } from './commands.ts';
 import { asFailure, badArguments, Exit, Failure, reasonOf } from './failure.ts';
 import { type Found, findCommand, wordsBelow } from './find_command.ts';
+import { noteProxy } from './proxy_advice.ts';
 import { Task } from './task.ts';
 import { type Streams, streamsOf } from './terminal.ts';
 
@@ -37,6 +38,7 @@ export async function run(argv: readonly string[], streams = streamsOf()): Promi
       const exit = (await runCommand(found, streams, started)) ?? 0;
       const advice = exit === 0 ? null : await adviceOn(started.task);
       if (advice !== null) throw advice;
+      if (exit !== 0) noteProxy(started.task);
       return exit;
     }
     streams.out.line(overviewOf(found));
@@ -50,6 +52,7 @@ export async function run(argv: readonly string[], streams = streamsOf()): Promi
     const [message, exit] = [withoutPasswords(failure.message), failure.exit];
     streams.out.flush();
     streams.err.line(isLikeEtcd ? asTyped(`edgetcd: ${message}`) : `Error: ${message}`);
+    noteProxy(started.task);
     return exit;
   } finally {
     streams.out.flush();
@@ -59,9 +62,11 @@ export async function run(argv: readonly string[], streams = streamsOf()): Promi
 
 /** The better error for a command that has failed because of its target; or null. */
 async function adviceOn(task: Task | undefined): Promise<Failure | null> {
-  const targets = task?.targets.splice(0) ?? [];
-  const target = targets.find(({ replies }) => replies.areForeign || replies.mayLackRoute);
-  return target ? (await import('./endpoint_advice.ts')).adviceOnEndpoint(target) : null;
+  const target = task?.targets.find(({ replies }) => replies.areForeign || replies.mayLackRoute);
+  if (target === undefined) return null;
+  // The advice is itself an error, for which the endpoint is not asked again.
+  task?.targets.splice(0);
+  return (await import('./endpoint_advice.ts')).adviceOnEndpoint(target);
 }
 
 /** Only an unknown word below a group of etcdctl is an error of etcdctl's. */
