@@ -41,7 +41,7 @@ export interface Freshness {
   readonly minRevision?: ClusterRevision | undefined;
   /** The keys and values must be the present ones. A copy needs a read lease for that. */
   readonly isLeased?: boolean | undefined;
-  /** In an outage an isolate or a view may answer up to this age. Members and replicas ignore it. */
+  /** In an outage an isolate or a view may answer up to this age. Members ignore it. */
   readonly staleIfErrorMs?: number | undefined;
 }
 
