@@ -53,7 +53,7 @@ export async function useEtcdctlAtDev(owner: Owner): Promise<void> {
   expect(await say('put', 'color', 'blue')).toBe('OK\n');
   const members = await say('member', 'list');
   expect(members.match(new RegExp(`started, m\\d, do://m\\d, ${endpoint},`, 'g'))).toHaveLength(3);
-  expect(await say('endpoint', 'status', '--cluster')).toContain(endpoint);
+  expect(await say('endpoint', 'status')).toContain(endpoint);
   await Promise.all([lockBeyondItsTtl(dev), elect(dev)]);
   const report = await owner.run(
     `npx edgetcd doctor --grpc --silence 1s --command-timeout 30s ${target.join(' ')}`,
