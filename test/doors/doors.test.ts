@@ -10,6 +10,7 @@ import { prefixRange } from '../system/keys.ts';
 import { eventually, PATIENCE_MS } from '../system/patience.ts';
 import { type Call, USUAL, type Visitor } from './call.ts';
 import { atMember, DOORS, nearReads } from './doors.ts';
+import { watchAtTheEdge } from './method_doors.ts';
 import { CALLER_RULES, LIMIT_RULES, type Situation } from './rules.ts';
 import { OPERATOR_TOKEN, Site } from './site.ts';
 
@@ -139,7 +140,7 @@ function transportsOf(site: Site): [string, WatchTransport][] {
     `${name} at a member`,
     (target, options) => others[name](atMember(target), options),
   ]);
-  return [...Object.entries(others), ...pinned];
+  return [...Object.entries({ ...others, 'gRPC-Web': watchAtTheEdge }), ...pinned];
 }
 
 /** Opens a watch by each transport, revokes the right, and writes a key that they watch. */

@@ -1,7 +1,14 @@
-import { fromBinary, fromJson, type JsonObject, type Message, toBinary } from '@bufbuild/protobuf';
+import {
+  type DescMessage,
+  fromBinary,
+  fromJson,
+  type JsonObject,
+  type Message,
+  toBinary,
+} from '@bufbuild/protobuf';
 import type { ServiceError } from '@grpc/grpc-js';
 import { Code } from '../../src/shared/api/errors/client_errors.ts';
-import type { WatchResponse } from '../../src/shared/api/gen/rpc_pb.ts';
+import { Watch, type WatchResponse } from '../../src/shared/api/gen/rpc_pb.ts';
 import { METHODS, type Method } from '../../src/shared/api/methods.ts';
 import { descriptorOf } from '../../src/shared/api/protobuf/descriptors.ts';
 import {
@@ -10,7 +17,14 @@ import {
   type SessionPath,
 } from '../../src/shared/api/session/methods.ts';
 import { must } from '../../src/shared/lib/assert.ts';
-import { type CallError, clusterUrl, headersOf } from '../system/doors/door.ts';
+import { GrpcWebCall, type Rpc } from '../support/gateway/grpc_web.ts';
+import {
+  type CallError,
+  clusterUrl,
+  headersOf,
+  type Target,
+  type WatchTransport,
+} from '../system/doors/door.ts';
 import { connect, metadataOf } from '../system/doors/grpc.ts';
 import { linesOf, openSocket } from '../system/doors/json.ts';
 import { sessionDoor } from '../system/doors/session.ts';
@@ -142,6 +156,42 @@ export function grpcWeb(visitor: Visitor): OpenDoor {
     if (code === undefined) return outcomeOfJson(text);
     const reason = /grpc-message: ?(.*)/.exec(text)?.[1] ?? '';
     return code === '0' ? SERVED : `${code} ${decodeURIComponent(reason)}`;
+  });
+}
+
+/** What Cloudflare's edge makes of a call of gRPC: streams too, the metadata, and no length. */
+export function grpcAtTheEdge(visitor: Visitor): OpenDoor {
+  const served = NAMED.filter(({ name }) => name !== 'Hold' && name !== 'Snapshot');
+  return doorOf(served, async ({ service, name, ...method }, request) => {
+    const [input, output] = [descriptorOf(method.input), descriptorOf(method.output)];
+    const call = callAtTheEdge(visitor, { name, input, output, parent: { typeName: service } });
+    const response = await call.write(fromJson(input, request)).end().read();
+    if (response === null) return call.status();
+    call.cancel();
+    return outcomeOf(response);
+  });
+}
+
+export const watchAtTheEdge: WatchTransport = async function* (target, { request, signal }) {
+  const call = callAtTheEdge(target, Watch.method.watch);
+  signal.addEventListener('abort', () => call.cancel());
+  call.write({ requestUnion: { case: 'createRequest', value: request } }).end();
+  try {
+    for (let next = await call.read(); next !== null; next = await call.read()) yield next;
+  } finally {
+    call.cancel();
+  }
+};
+
+function callAtTheEdge<I extends DescMessage, O extends DescMessage>(
+  target: Target,
+  rpc: Rpc<I, O>,
+): GrpcWebCall<I, O> {
+  const { url, token, cluster } = target;
+  return new GrpcWebCall((path, init) => fetch(url + path, init), rpc, {
+    ...headersOf({ ...target, token: null }),
+    ...(token !== null && { token }),
+    ...(cluster !== null && { 'edgetcd-cluster': cluster }),
   });
 }
 
