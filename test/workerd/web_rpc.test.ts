@@ -17,8 +17,10 @@ import {
   RangeResponseSchema,
   TxnRequestSchema,
   TxnResponseSchema,
+  Watch,
 } from '../../src/shared/api/gen/rpc_pb.ts';
 import { textOf, utf8 } from '../../src/shared/lib/bytes.ts';
+import { GrpcWebCall } from '../support/gateway/grpc_web.ts';
 import { fetchEdge, readValue, untilWritable } from './client.ts';
 
 beforeAll(() => untilWritable());
@@ -90,4 +92,17 @@ it('gRPC-Web calls put keys and return errors', async () => {
   expect(await put({ key: utf8('web/2'), value: utf8('two') })).toContain('grpc-status:0\r\n');
   expect(await readValue('web/2')).toBe('two');
   expect(await put({})).toContain('grpc-status:3\r\ngrpc-message:etcdserver: key');
+});
+
+it('a watch by gRPC-Web takes requests while it responds, until one is malformed', async () => {
+  const call = new GrpcWebCall(fetchEdge, Watch.method.watch);
+  for (const key of ['web/4', 'web/5']) {
+    call.write({ requestUnion: { case: 'createRequest', value: { key: utf8(key) } } });
+    expect(await call.next()).toMatchObject({ created: true });
+  }
+  await connect('/etcdserverpb.KV/Put', [PutRequestSchema, PutResponseSchema], {
+    key: utf8('web/5'),
+  });
+  expect(await call.next()).toMatchObject({ watchId: 1n, events: [{ kv: { version: 1n } }] });
+  expect(await call.writeBytes(Uint8Array.of(7, 0, 0, 0, 0)).status()).toMatch(/^13 /);
 });
