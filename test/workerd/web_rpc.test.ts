@@ -11,6 +11,7 @@ import {
   HistoryResponseSchema,
 } from '../../src/shared/api/gen/history_pb.ts';
 import {
+  KV,
   PutRequestSchema,
   PutResponseSchema,
   RangeRequestSchema,
@@ -19,8 +20,9 @@ import {
   TxnResponseSchema,
   Watch,
 } from '../../src/shared/api/gen/rpc_pb.ts';
+import { grpcWebLimits } from '../../src/shared/config/grpc_web.ts';
 import { textOf, utf8 } from '../../src/shared/lib/bytes.ts';
-import { GrpcWebCall } from '../support/gateway/grpc_web.ts';
+import { framed, GrpcWebCall, type Send } from '../support/gateway/grpc_web.ts';
 import { fetchEdge, readValue, untilWritable } from './client.ts';
 
 beforeAll(() => untilWritable());
@@ -105,4 +107,35 @@ it('a watch by gRPC-Web takes requests while it responds, until one is malformed
   });
   expect(await call.next()).toMatchObject({ watchId: 1n, events: [{ kv: { version: 1n } }] });
   expect(await call.writeBytes(Uint8Array.of(7, 0, 0, 0, 0)).status()).toMatch(/^13 /);
+});
+
+describe.each([
+  ["the runtime's own stream", () => new IdentityTransformStream()],
+  ["a Worker's stream", () => new TransformStream()],
+])('a body of gRPC-Web without a length, as %s,', (_, through) => {
+  const send: Send = (path, { body, ...init }) =>
+    fetchEdge(path, { ...init, body: (body as ReadableStream).pipeThrough(through()) });
+  /** The frame of a put, of this size. */
+  const putOf = (bytes: number) => {
+    const request = { key: utf8('web/6'), value: new Uint8Array(bytes - 15).fill(120) };
+    return framed(toBinary(PutRequestSchema, create(PutRequestSchema, request)));
+  };
+  const statusOf = (...chunks: Uint8Array[]) => {
+    const call = new GrpcWebCall(send, KV.method.put);
+    for (const chunk of chunks) call.writeBytes(chunk);
+    return call.end().status();
+  };
+
+  it.each([-1, 0, 1, 5_000])('may have %d bytes more than the first read', async (more) => {
+    const frame = putOf(grpcWebLimits.shortBodyBytes + more);
+    expect(frame).toHaveLength(grpcWebLimits.shortBodyBytes + more);
+    expect(await statusOf(frame.slice(0, 3), frame.slice(3, 99), frame.slice(99))).toBe('0');
+    expect(await readValue('web/6')).toBe('x'.repeat(frame.length - 15));
+    expect(await statusOf(frame.slice(), putOf(200))).toBe('13 grpc: a second request');
+    expect(await statusOf(frame.slice(0, -1))).toMatch(/^13 .*unexpected EOF$/);
+  });
+
+  it('must have a request', async () => {
+    expect(await statusOf()).toBe('13 grpc: there is no request');
+  });
 });

@@ -1,5 +1,7 @@
-/** How the gateway relays a stream of gRPC-Web. Units are the last word of a name. */
+/** How the gateway serves gRPC-Web. Units are the last word of a name. */
 export const grpcWebLimits = {
+  /** Each unary call without a length allocates this for its first read. Most requests fit. */
+  shortBodyBytes: 2 * 1024,
   /**
    * The requests that the gateway collects while the member has not confirmed the earlier ones. It
    * then stops reading. About 2,000 keepalives fit, far fewer than a member lets wait.
