@@ -20,7 +20,7 @@ export const WARM_UP_ROUNDS = 6;
 interface Call {
   readonly path: string;
   readonly headers?: Record<string, string>;
-  readonly body?: string;
+  readonly body?: string | Uint8Array;
 }
 
 interface Comparison {
