@@ -101,7 +101,7 @@ describe('a write with an idempotency key', () => {
     }
   });
 
-  it('keeps an error that the keys have caused, and none that passes', () => {
+  it('stores an error caused by the data, but no temporary one', () => {
     const bounded: Request = { case: 'increment', value: increment('n', { by: -1n, min: 0n }) };
     expect(send('bound', bounded)).toBe(error('counterBelowMin'));
     const alarm = (action: number) =>
