@@ -78,5 +78,11 @@ export const PUBLIC_TEXTS: readonly (readonly [name: string, PublicKeyForm, text
   ['a point of secp256k1', 'other', pointOf('secp256k1', 65).toString('hex')],
   ['a key of PGP', 'other', '-----BEGIN PGP PUBLIC KEY BLOCK-----\n\nmDMEZQ'],
   ['the URL of a JWK Set', 'location', 'https://login.example.com/.well-known/jwks.json'],
+  ['the URL of certificates', 'location', 'https://team.example.com/cdn-cgi/access/certs'],
+  ['the URL of keys', 'location', 'https://login.example.com/oauth2/v1/keys?client=web'],
+  ['the URL of an issuer', 'location', 'https://login.example.com/'],
+  ['the URL of a file', 'location', 'https://example.com/signer.pem'],
+  ['the name of a JWK Set', 'location', 'jwks.json'],
+  ['the name of an SSH key', 'location', 'id_rsa.pub'],
   ['a path', 'location', '/etc/edgetcd/keys/of-the-signer/public.pem'],
 ];

@@ -50,6 +50,10 @@ it('leaves private keys, symmetric keys and phrases to be secrets', () => {
     '{"kty":"oct","k":"c2VjcmV0LXNlY3JldC1zZWNyZXQtc2VjcmV0LXNlY3JldA"}',
     'not a public key, and no certificate either',
     'ssh-is-how-we-log-in-to-all-of-our-servers',
+    'meet.me.at.the.pub',
+    'https://example.com/67437b4b9751532e259369fed24027f4',
+    'https://app:67437b4b9751532e259369fed24027f4@db.example.com/main',
+    '/run/secrets/67437b4b9751532e259369fed24027f4.json',
     '3f2b8c1e-7a4d-4e0b-9c55-0d6f1a2b3c4d',
     '',
   ];

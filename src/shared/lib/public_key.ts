@@ -27,8 +27,12 @@ const MARKS: readonly (readonly [RegExp, PublicKeyForm])[] = [
   [/BEGIN.?PUBLIC.?KEY/, 'spki'],
   [/BEGIN[A-Z\d ]{0,32}(PUBLIC KEY|CERTIFICATE|PKCS7|CMS)|<Modulus>|Public-Key:/, 'other'],
   [/^\W*(did:key:z|k\d\.public\.|whpk_|age1[a-z\d]{58}\W*$)/, 'other'],
-  [/^\W*https?:\/\/\S*$/i, 'location'],
-  [/^\W*[\w./:~-]+\.(pem|crt|cer|der|pub|jwks?|json)\W*$/i, 'location'],
+  // A secret may look like a URL or a path, so only an issuer and the name of a key count.
+  [/^\W*https?:\/\/[\w.:-]+\W*$/i, 'location'],
+  [/^\W*https?:\/\/\S*[/._-](jwks?|well-known|certs?|(public)?keys?|x509|pem)\b\S*$/i, 'location'],
+  [/^\W*[\w./:~-]+\.(pem|crt|cer|der|jwks?)\W*$/i, 'location'],
+  [/^\W*([\w./:~-]*\/)?[\w-]+\.pub\W*$/i, 'location'],
+  [/^\W*(?=\S*(jwk|key|cert|public))[\w./:~-]+\.json\W*$/i, 'location'],
   // A binary file that was read as text: a sequence in a sequence, and the name of an algorithm.
   // biome-ignore lint/suspicious/noControlCharactersInRegex: they are the tags of DER
   [/^0.{1,3}0.*\x06([\x07\x09]\*\uFFFDH|\x03\+e)/s, 'other'],
