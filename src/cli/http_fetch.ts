@@ -74,11 +74,15 @@ export function tlsOf({ cacert, cert, key, insecure_skip_tls_verify }: Profile):
  * Whether the user has told Node to use `HTTPS_PROXY`, by `NODE_USE_ENV_PROXY`. Only Node's own
  * agent does that, and it takes none of a command's flags for TLS.
  */
-export function usesNodesProxy(): boolean {
-  const { proxyEnv } = process.getBuiltinModule('node:https').globalAgent.options as {
-    readonly proxyEnv?: NodeJS.ProcessEnv;
-  };
-  return Boolean(proxyEnv?.['https_proxy'] || proxyEnv?.['HTTPS_PROXY']);
+function usesNodesProxy(): boolean {
+  const variables = proxyVariables();
+  return Boolean(variables?.['https_proxy'] || variables?.['HTTPS_PROXY']);
+}
+
+/** The variables in which Node looks for a proxy; undefined without `NODE_USE_ENV_PROXY`. */
+export function proxyVariables(): NodeJS.ProcessEnv | undefined {
+  const { options } = process.getBuiltinModule('node:https').globalAgent;
+  return (options as { readonly proxyEnv?: NodeJS.ProcessEnv }).proxyEnv;
 }
 
 /** A command needs no warning, because the error of its request has the cause. */

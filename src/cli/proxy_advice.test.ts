@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { recordingServer, runHere } from '../../test/support/cli/run.ts';
 import { fetchWith } from './http_fetch.ts';
+import { tlsAdvice } from './tls_advice.ts';
 
 const SWITCH = /_PROXY is set, .*NODE_USE_ENV_PROXY=1/i;
 
@@ -19,6 +20,14 @@ async function closing() {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close().closeAllConnections());
   return { host: `127.0.0.1:${(server.address() as AddressInfo).port}`, tunnels };
+}
+
+/** Node's switch gives the global agent the option `proxyEnv`. */
+function switchOn(proxyEnv: Record<string, string>): void {
+  const { globalAgent } = https;
+  const options: object = { proxyEnv };
+  https.globalAgent = new https.Agent(options);
+  onTestFinished(() => void Object.assign(https, { globalAgent }));
 }
 
 it.each([
@@ -49,11 +58,26 @@ it("Node's switch also takes effect for HTTPS", async () => {
   const request = () => fetchWith({ endpoints: [] })(`https://${store.host}/version`, {});
   await expect(request()).rejects.toThrow();
   expect(proxy.tunnels).toEqual([]);
-  // The switch gives the global agent this option.
-  const { globalAgent } = https;
-  const options: object = { proxyEnv: { HTTPS_PROXY: `http://${proxy.host}` } };
-  https.globalAgent = new https.Agent(options);
-  onTestFinished(() => void Object.assign(https, { globalAgent }));
+  switchOn({ HTTPS_PROXY: `http://${proxy.host}` });
   await expect(request()).rejects.toThrow();
   expect(proxy.tunnels).toEqual([store.host]);
+});
+
+it.each(['HTTPS_PROXY', 'HTTP_PROXY'])(
+  'points to the proxy in %s, and not to the switch, if the switch is on',
+  async (name) => {
+    const [store, proxy] = [await closing(), await closing()];
+    const environment = { [name]: `http://${proxy.host}` };
+    switchOn(environment);
+    const args = ['get', 'a', `--endpoints=https://${store.host}`, '--command-timeout=200ms'];
+    const { errors } = await runHere(args, { environment });
+    expect(errors).not.toMatch(SWITCH);
+    expect(errors).toContain('NODE_USE_ENV_PROXY is on, so also check the proxy');
+  },
+);
+
+it("names NODE_EXTRA_CA_CERTS if Node's agent does not know the authority", () => {
+  const code = 'SELF_SIGNED_CERT_IN_CHAIN';
+  const error = Object.assign(new Error('self-signed certificate in certificate chain'), { code });
+  expect(tlsAdvice(error, { endpoints: [] })).toMatch(/^is refused: .* NODE_EXTRA_CA_CERTS$/);
 });

@@ -1,3 +1,4 @@
+import { systemCode } from '../node/common/start_error.ts';
 import { CertificateError, UNKNOWN_AUTHORITY } from '../node/tls/certificate_check.ts';
 import type { Profile } from './logins/login.ts';
 
@@ -15,6 +16,11 @@ export function tlsAdvice(error: Error, { cacert, cert }: Profile): string | nul
     return cacert === undefined
       ? `${refusal}: name that authority by --cacert`
       : `${refusal}: it is another authority than the one in --cacert ${cacert}`;
+  }
+  // With NODE_USE_ENV_PROXY, Node checks the certificate, and --cacert would bypass the proxy.
+  if (UNKNOWN_AUTHORITY.test(systemCode(error) ?? '')) {
+    const cause = 'its certificate is signed by an unknown authority';
+    return `is refused: ${cause}: behind a proxy, name that authority in NODE_EXTRA_CA_CERTS`;
   }
   const [, alert] = REJECTED.exec(error.message) ?? [];
   if (alert !== undefined) {
