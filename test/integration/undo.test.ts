@@ -16,6 +16,8 @@ import { releaseOf, Site, THIS_CHECKOUT } from '../support/testing/site.ts';
 /** What an undo, a restore and a copy give back. test/app_model combines them at random. */
 
 const HOUR_MS = 3_600_000;
+/** A command prints these lines only if it is slow, and then between any two of its others. */
+const PROGRESS = /^[\d,]+ (?:of [\d,]+ keys? written|versions read)\n/gm;
 
 async function start(level?: number, variables = {}) {
   const site = new Site(await releaseOf(THIS_CHECKOUT, level), 1, variables);
@@ -23,9 +25,11 @@ async function start(level?: number, variables = {}) {
   const url = await site.url();
   const etcd = site.client();
   const state = scratchDirectory();
-  const run = (line: string, options?: RunOptions) => {
+  const run = async (line: string, options?: RunOptions) => {
     const environment = { XDG_STATE_HOME: state, ...options?.environment };
-    return runHere([...line.split(' '), '--endpoints', url], { ...options, environment });
+    const args = [...line.split(' '), '--endpoints', url];
+    const result = await runHere(args, { ...options, environment });
+    return { ...result, errors: result.errors.replace(PROGRESS, '') };
   };
   /** Runs the hook before each transaction of the command line that writes. */
   const beforeWrites = (hook: () => Promise<Response | void>) => {
