@@ -87,7 +87,7 @@ describe('keys', () => {
   it('does not propose the folder as the prefix of keys that have it already', async () => {
     const page = await site.visit('#/keys?prefix=shop/');
     await allowEditing(page);
-    const buffer = Buffer.from('{"key_utf8":"shop/pool","value_utf8":"10"}\n');
+    const buffer = Buffer.from('{"key":"shop/pool","value":"10"}\n');
     await page.locator('[type=file]').setInputFiles({ name: 'keys.jsonl', mimeType: '', buffer });
     const dialog = page.getByRole('dialog');
     await dialog.getByTitle('shop/pool', { exact: true }).waitFor();
