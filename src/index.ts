@@ -11,5 +11,8 @@ export {
   type MountOptions,
 } from './server/gateway/app.ts';
 export type { ClusterTarget } from './server/gateway/clusters/cluster_router.ts';
-export type { GatewayEnv as Env, MemberNamespace } from './server/gateway/gateway_config.ts';
+export type {
+  GatewayEnv as Env,
+  MemberNamespace,
+} from './server/gateway/options/gateway_config.ts';
 export { default, EtcdMember, EtcdService } from './worker.ts';

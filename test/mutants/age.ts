@@ -20,7 +20,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'an isolate dates an entry by the response',
     edits: [
       {
-        file: 'src/server/gateway/read_cache.ts',
+        file: 'src/server/gateway/members/read_cache.ts',
         find: 'provenMs: sentMs',
         replace: 'provenMs: (MUTATED ? this.#host.nowMs() : sentMs)',
       },
@@ -44,7 +44,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'an isolate ignores the age of the response',
     edits: [
       {
-        file: 'src/server/gateway/read_cache.ts',
+        file: 'src/server/gateway/members/read_cache.ts',
         find: ' - provenance.ageMs',
         replace: ' - (MUTATED ? 0 : provenance.ageMs)',
       },
@@ -143,7 +143,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'an entry serves every user',
     edits: [
       {
-        file: 'src/server/gateway/read_cache.ts',
+        file: 'src/server/gateway/members/read_cache.ts',
         find: 'credentialOf(context)',
         replace: "MUTATED ? '' : credentialOf(context)",
       },
@@ -155,7 +155,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'an entry serves every cluster',
     edits: [
       {
-        file: 'src/server/gateway/read_cache.ts',
+        file: 'src/server/gateway/members/read_cache.ts',
         find: 'this.#clusterCount++',
         replace: 'MUTATED ? 0 : this.#clusterCount++',
       },

@@ -116,7 +116,7 @@ export const NAMED_TESTS: readonly NamedTest[] = [
   },
   {
     mutant: 'cache-key-without-cluster',
-    file: 'src/server/gateway/read_cache.test.ts',
+    file: 'src/server/gateway/members/read_cache.test.ts',
     title: 'serves no other credential, encoding, request or cluster',
   },
   {

@@ -8,7 +8,7 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     effect: 'a response without a read lease renews that of the entry',
     edits: [
       {
-        file: 'src/server/gateway/read_cache.ts',
+        file: 'src/server/gateway/members/read_cache.ts',
         find: '    if (known === undefined || replaces(',
         replace:
           '    if (MUTATED) entry.readLeaseMs ||= known?.readLeaseMs ?? 0;\n    if (known === undefined || replaces(',

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
-import type { MemberNamespace } from '../../server/gateway/gateway_config.ts';
+import type { MemberNamespace } from '../../server/gateway/options/gateway_config.ts';
 import { nearestLocation, roundTripMs } from '../../shared/api/placement/round_trips.ts';
 import { seededPrng } from '../../shared/lib/prng.ts';
 import { DEFAULTS, readConditions, readDeploy, readFault } from './conditions.ts';

@@ -1,4 +1,4 @@
-import type { MemberNamespace } from '../../server/gateway/gateway_config.ts';
+import type { MemberNamespace } from '../../server/gateway/options/gateway_config.ts';
 import type { MemberRpc } from '../../shared/api/call.ts';
 import type { FeedRpc } from '../../shared/api/feed.ts';
 import { type Delay, delayBody, delaySocket, pass, relayOf } from './delivery.ts';

@@ -1,4 +1,4 @@
-import type { GatewayEnv, MemberNamespace } from '../../server/gateway/gateway_config.ts';
+import type { GatewayEnv, MemberNamespace } from '../../server/gateway/options/gateway_config.ts';
 import { type HostLocation, hostOf, isLocation } from '../../shared/api/placement/location.ts';
 import {
   type Continent,

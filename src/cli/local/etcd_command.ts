@@ -1,4 +1,4 @@
-import { settingsOf as gatewaySettings } from '../../server/gateway/gateway_config.ts';
+import { settingsOf as gatewaySettings } from '../../server/gateway/options/gateway_config.ts';
 import { memberConfig } from '../../server/settings/member_config.ts';
 import { NOT_OBEYED, VARIABLES_ONLY } from '../../server/settings/unsupported_vars.ts';
 import {

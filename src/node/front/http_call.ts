@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import { callContext } from '../../server/gateway/call_context.ts';
+import { callContext } from '../../server/gateway/http/call_context.ts';
 import type { CallContext } from '../../shared/api/call.ts';
 import { MAX_STALENESS, MIN_REVISION, READ } from '../../shared/api/freshness.ts';
 import { IDEMPOTENCY_KEY } from '../../shared/api/idempotency.ts';

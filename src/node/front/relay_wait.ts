@@ -8,7 +8,8 @@ import { endToEndHeaders } from './http_headers.ts';
 /**
  * The response for a waiter at a lock, which may wait at two members. If the waiter gets
  * heartbeats, a member sends the head of a success and then blanks, until it has the result
- * (gateway/long_call.ts). The client gets the first such head, and the result of either member.
+ * (gateway/streams/long_call.ts). The client gets the first such head, and the result of either
+ * member.
  */
 export class WaitRelay {
   readonly #response: ServerResponse;

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
-import { namesLease, traitsOf } from '../../server/gateway/body_traits.ts';
 import { KEYS_PATH } from '../../server/gateway/http/path.ts';
+import { namesLease, traitsOf } from '../../server/gateway/members/body_traits.ts';
 import { IDEMPOTENCY_KEY } from '../../shared/api/idempotency.ts';
 import { type Repetition, repetitionOf } from '../../shared/api/second_attempt.ts';
 import { isForAny } from './endpoints.ts';

@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { POLL } from '../../../test/support/polls.ts';
 import { pause } from '../../shared/lib/timers.ts';
 import { fetchEmbedded } from './binding.ts';
-import { OPEN_ENDED } from './open_stream.ts';
+import { OPEN_ENDED } from './streams/open_stream.ts';
 
 const URL = 'http://etcd/v3/watch';
 

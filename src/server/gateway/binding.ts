@@ -1,5 +1,5 @@
 import { requestOf } from './http/body.ts';
-import { OPEN_ENDED } from './open_stream.ts';
+import { OPEN_ENDED } from './streams/open_stream.ts';
 
 /**
  * Calls the gateway from the same Worker. No connection lies in between, so this function does what

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ANONYMOUS } from '../../shared/api/call.ts';
-import { admitService } from '../gateway/service_props.ts';
+import { admitService } from '../gateway/options/service_props.ts';
 import { AccessVariables } from './access_variables.ts';
 
 it('ends the socket of a binding when a deploy takes its role away', () => {

@@ -13,7 +13,7 @@ const FEATURES = {
   leaseBeforeKey: 1,
   /** A byte order mark at the start of a string in a command is a part of the string. */
   byteOrderMark: 1,
-  /** The fields `key_utf8`, `value_utf8` … and `prefix` in JSON: see gateway/text_fields.ts. */
+  /** The fields `key_utf8`, `value_utf8` … and `prefix` in JSON: see calls/text_fields.ts. */
   textFields: 1,
   /** The message `lossNotice`, which tells a peer that it has lost data. */
   lossNotice: 1,

@@ -1,4 +1,4 @@
-import { ReadCache } from '../../../src/server/gateway/read_cache.ts';
+import { ReadCache } from '../../../src/server/gateway/members/read_cache.ts';
 import type { CallContext, CallReply } from '../../../src/shared/api/call.ts';
 import { Code, EtcdError } from '../../../src/shared/api/errors/error.ts';
 import { type ClockPlan, localMs } from '../plan.ts';

@@ -1,5 +1,5 @@
 import { createGateway, type GatewayOptions } from '../../../src/server/gateway/app.ts';
-import type { GatewayEnv } from '../../../src/server/gateway/gateway_config.ts';
+import type { GatewayEnv } from '../../../src/server/gateway/options/gateway_config.ts';
 import type { RestoreStatus } from '../../../src/shared/api/backup/restore_step.ts';
 import type {
   CallContext,

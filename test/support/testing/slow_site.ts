@@ -8,7 +8,7 @@ import { OutputGate } from '../../../src/cli/conditions/output_gate.ts';
 import { override } from '../../../src/cli/conditions/override.ts';
 import { StorageFaults } from '../../../src/cli/conditions/storage_faults.ts';
 import type { Etcd } from '../../../src/client/index.ts';
-import type { MemberNamespace } from '../../../src/server/gateway/gateway_config.ts';
+import type { MemberNamespace } from '../../../src/server/gateway/options/gateway_config.ts';
 import { must } from '../../../src/shared/lib/assert.ts';
 import { type Prng, seededPrng } from '../../../src/shared/lib/prng.ts';
 import { WorkerResponse } from '../../../src/testing/platform/http.ts';

@@ -14,7 +14,7 @@ import { clusterPath } from '../../../shared/api/clusters/objects.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { bucketIn, JURISDICTIONS } from '../../../shared/api/placement/jurisdiction.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
-import type { GatewayEnv, Settings } from '../gateway_config.ts';
+import type { GatewayEnv, Settings } from '../options/gateway_config.ts';
 import { failed, type NamedClusters } from './named_clusters.ts';
 
 /** The folder of one name in one bucket. */

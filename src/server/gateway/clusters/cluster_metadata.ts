@@ -1,6 +1,6 @@
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { CLUSTER_METADATA } from '../../../shared/api/grpc_metadata.ts';
-import { isGrpcWeb, rpcOf } from '../call_context.ts';
+import { isGrpcWeb, rpcOf } from '../http/call_context.ts';
 import { below, rawPath, startOfPath } from '../http/path.ts';
 import { checkName } from './cluster_access.ts';
 

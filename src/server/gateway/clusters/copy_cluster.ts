@@ -5,8 +5,8 @@ import type { CopyPlan } from '../../../shared/api/clusters/request.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
-import type { Cluster } from '../cluster_members.ts';
-import { ANYWHERE, callWithFailover } from '../member_call.ts';
+import type { Cluster } from '../members/cluster_members.ts';
+import { ANYWHERE, callWithFailover } from '../members/member_call.ts';
 import { ask, failed } from './named_clusters.ts';
 
 interface RangeReply {

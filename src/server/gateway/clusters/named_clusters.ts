@@ -19,10 +19,10 @@ import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
 import { limits } from '../../../shared/config.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
-import { Cluster } from '../cluster_members.ts';
-import type { Deployment } from '../deployment.ts';
-import type { GatewayEnv, Settings } from '../gateway_config.ts';
-import { watched } from '../member_call.ts';
+import { Cluster } from '../members/cluster_members.ts';
+import type { Deployment } from '../members/deployment.ts';
+import { watched } from '../members/member_call.ts';
+import type { GatewayEnv, Settings } from '../options/gateway_config.ts';
 
 interface KnownCluster {
   readonly settings: Settings;

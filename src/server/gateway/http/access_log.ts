@@ -1,5 +1,5 @@
 import { NOTHING_DONE } from '../../../shared/api/stream_call.ts';
-import type { GatewayEnv } from '../gateway_config.ts';
+import type { GatewayEnv } from '../options/gateway_config.ts';
 import { requestPath } from './path.ts';
 import { REQUEST_ID_HEADER } from './request_id.ts';
 

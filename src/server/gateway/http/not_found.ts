@@ -1,6 +1,5 @@
 import { methodOf } from '../../../shared/api/methods.ts';
-import { PLAIN_PATHS } from '../routes/status_routes.ts';
-import { cleanPath, rawPath, requestQuery } from './path.ts';
+import { cleanPath, PLAIN_PATHS, rawPath, requestQuery } from './path.ts';
 import { redirectResponse, textError } from './responses.ts';
 
 /**

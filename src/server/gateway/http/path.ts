@@ -1,3 +1,8 @@
+import { HEALTH_PATHS } from '../../../shared/metrics/health.ts';
+
+/** The endpoints that are not methods; a member serves them. */
+export const PLAIN_PATHS: ReadonlySet<string> = new Set(['/version', '/metrics', ...HEALTH_PATHS]);
+
 /** The path below which each key has a URL. */
 export const KEYS_PATH = '/v3/keys';
 

@@ -9,11 +9,11 @@ import {
 } from '../../../shared/api/freshness.ts';
 import { methodOf } from '../../../shared/api/methods.ts';
 import { must } from '../../../shared/lib/assert.ts';
-import { admitted, callContext } from '../call_context.ts';
-import { serveCall } from '../client_call.ts';
-import type { Deployment } from '../deployment.ts';
-import { type HeaderJson, linearizableAt } from '../earlier_reads.ts';
-import { withText } from '../text_fields.ts';
+import { serveCall } from '../calls/client_call.ts';
+import { type HeaderJson, linearizableAt } from '../calls/earlier_reads.ts';
+import { withText } from '../calls/text_fields.ts';
+import { callContext } from '../http/call_context.ts';
+import { admitted, type Deployment } from '../members/deployment.ts';
 
 /** What every response of etcd's API has. */
 export interface WithHeader {

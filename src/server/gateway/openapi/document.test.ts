@@ -3,7 +3,7 @@ import { allowErrors } from '../../../../test/support/error_logs.ts';
 import { FakeMembers } from '../../../../test/support/gateway/fake_members.ts';
 import { METHODS } from '../../../shared/api/methods.ts';
 import { createRouter } from '../app.ts';
-import { Deployments } from '../deployment.ts';
+import { Deployments } from '../members/deployment.ts';
 
 type Json = Record<string, unknown>;
 interface Document {

@@ -11,13 +11,13 @@ import { bucketRetry } from '../../../shared/api/backup/bucket_retry.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { bucketIn, JURISDICTIONS } from '../../../shared/api/placement/jurisdiction.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
+import { operatorRefusal } from '../calls/metrics_auth.ts';
 import { ownBackupsAfterMs } from '../clusters/named_clusters.ts';
-import type { Deployment } from '../deployment.ts';
-import type { GatewayEnv } from '../gateway_config.ts';
 import { Parameters } from '../http/parameters.ts';
 import { requestQuery } from '../http/path.ts';
 import { textError } from '../http/responses.ts';
-import { operatorRefusal } from './metrics_auth.ts';
+import type { Deployment } from '../members/deployment.ts';
+import type { GatewayEnv } from '../options/gateway_config.ts';
 
 type Bindings = Pick<GatewayEnv, 'BACKUPS' | 'MEMBER'>;
 

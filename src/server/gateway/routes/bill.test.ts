@@ -4,7 +4,7 @@ import type { MemberRpc, PlainReply } from '../../../shared/api/call.ts';
 import type { MemberHint } from '../../../shared/api/placement/member_hint.ts';
 import { type MemberUsage, noCounts, usageOf } from '../../../shared/metrics/usage.ts';
 import { createGateway } from '../app.ts';
-import type { GatewayEnv } from '../gateway_config.ts';
+import type { GatewayEnv } from '../options/gateway_config.ts';
 
 /** A gateway of m1 and m2, whose members have written a million rows each. */
 function setUp() {

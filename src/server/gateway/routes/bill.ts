@@ -8,7 +8,7 @@ import { renderMembers } from '../../../shared/metrics/deployment_members.ts';
 import { renderReplicas } from '../../../shared/metrics/deployment_replicas.ts';
 import { renderReleases } from '../../../shared/metrics/releases.ts';
 import type { MemberUsage } from '../../../shared/metrics/usage.ts';
-import type { Cluster } from '../cluster_members.ts';
+import type { Cluster } from '../members/cluster_members.ts';
 
 /**
  * The part of /metrics about the deployment: costs, places, and what keeps members awake. It has

@@ -9,7 +9,7 @@ import { Cluster, KV, Maintenance, Watch } from '../../../shared/api/gen/rpc_pb.
 import { limits } from '../../../shared/config.ts';
 import { concatBytes, utf8 } from '../../../shared/lib/bytes.ts';
 import { createGateway, type MountOptions } from '../app.ts';
-import type { GatewayEnv } from '../gateway_config.ts';
+import type { GatewayEnv } from '../options/gateway_config.ts';
 
 const { put } = KV.method;
 const KEY = { key: utf8('k') };

@@ -8,11 +8,11 @@ import { utf8 } from '../../../shared/lib/bytes.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { inParallel } from '../../../shared/lib/in_parallel.ts';
 import { readAtMost } from '../../../shared/lib/read_at_most.ts';
-import type { Deployment } from '../deployment.ts';
-import type { GatewayEnv } from '../gateway_config.ts';
+import { operatorRefusal } from '../calls/metrics_auth.ts';
 import { type BodyBounds, readText } from '../http/body.ts';
 import { methodResponse, textError } from '../http/responses.ts';
-import { operatorRefusal } from './metrics_auth.ts';
+import type { Deployment } from '../members/deployment.ts';
+import type { GatewayEnv } from '../options/gateway_config.ts';
 
 type Step = { readonly move?: unknown } & { readonly [K in keyof KvSteps]?: KvSteps[K]['request'] };
 

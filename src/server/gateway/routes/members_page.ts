@@ -1,9 +1,9 @@
 import type { MemberRpc } from '../../../shared/api/call.ts';
-import { clientUrlOf } from '../client_url.ts';
-import type { Deployment } from '../deployment.ts';
+import { clientUrlOf } from '../calls/client_url.ts';
+import { rejectPeer } from '../calls/metrics_auth.ts';
 import { textError } from '../http/responses.ts';
-import { callWithFailover, destinationOf } from '../member_call.ts';
-import { rejectPeer } from './metrics_auth.ts';
+import type { Deployment } from '../members/deployment.ts';
+import { callWithFailover, destinationOf } from '../members/member_call.ts';
 
 /**
  * Serves GET /members, which etcd has on its peer port: proxies and joining members use it to find

@@ -14,11 +14,11 @@ import {
 } from '../../../shared/api/placement/jurisdiction.ts';
 import { defaults } from '../../../shared/config.ts';
 import { wallClock } from '../../../shared/lib/timers.ts';
-import { objectName } from '../cluster_members.ts';
-import type { Deployment } from '../deployment.ts';
-import { type GatewayEnv, publicSecretsOf, type Settings } from '../gateway_config.ts';
+import { requireMetricsAccess } from '../calls/metrics_auth.ts';
 import { CORS_HEADERS } from '../http/cors.ts';
-import { requireMetricsAccess } from './metrics_auth.ts';
+import { objectName } from '../members/cluster_members.ts';
+import type { Deployment } from '../members/deployment.ts';
+import { type GatewayEnv, publicSecretsOf, type Settings } from '../options/gateway_config.ts';
 
 /** Finds the clusters that other variables would select, for `doctor`. @throws EtcdError */
 export async function reportObjects(

@@ -8,14 +8,14 @@ import { nameInUrl } from '../../../shared/api/placement/peer_url.ts';
 import { limits } from '../../../shared/config.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { within } from '../../../shared/lib/timers.ts';
+import { operatorRefusal } from '../calls/metrics_auth.ts';
 import { NamedClusters } from '../clusters/named_clusters.ts';
-import type { Deployment } from '../deployment.ts';
-import type { GatewayEnv } from '../gateway_config.ts';
 import { type BodyBounds, readBuffer } from '../http/body.ts';
 import { Parameters } from '../http/parameters.ts';
 import { requestQuery } from '../http/path.ts';
 import { textError } from '../http/responses.ts';
-import { operatorRefusal } from './metrics_auth.ts';
+import type { Deployment } from '../members/deployment.ts';
+import type { GatewayEnv } from '../options/gateway_config.ts';
 
 /**
  * Serves /restore, by which `edgetcd restore` replaces the data of the members. GET returns the

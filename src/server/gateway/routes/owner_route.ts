@@ -6,10 +6,10 @@ import { PORT_HEADER } from '../../../shared/api/member_port.ts';
 import { OWNER_CHALLENGE } from '../../../shared/api/owner_route.ts';
 import { limits } from '../../../shared/config.ts';
 import { equalSecrets } from '../../../shared/lib/constant_time.ts';
-import { pageContext } from '../call_context.ts';
-import { type GatewayEnv, isOpen } from '../gateway_config.ts';
-import { isOwnPage } from '../http/foreign_page.ts';
+import { pageContext } from '../http/call_context.ts';
 import { errorResponse } from '../http/responses.ts';
+import { type GatewayEnv, isOpen } from '../options/gateway_config.ts';
+import { isOwnPage } from './foreign_page.ts';
 
 /**
  * Whether the standalone Worker has the owner's route. An open deployment needs no secret, and

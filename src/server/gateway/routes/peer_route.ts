@@ -1,8 +1,8 @@
-import type { Deployment } from '../deployment.ts';
+import { rejectPeer } from '../calls/metrics_auth.ts';
 import { type BodyBounds, readBuffer } from '../http/body.ts';
 import { unrouted } from '../http/not_found.ts';
 import { textError } from '../http/responses.ts';
-import { rejectPeer } from './metrics_auth.ts';
+import type { Deployment } from '../members/deployment.ts';
 
 /**
  * The peer route of a federation: delivers messages to the member of this deployment and returns

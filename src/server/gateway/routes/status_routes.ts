@@ -10,14 +10,11 @@ import {
 } from '../../../shared/api/limit_probes.ts';
 import { MEMBER_STATE_HEADER } from '../../../shared/api/member_state.ts';
 import { objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
-import { HEALTH_PATHS, isProbePath } from '../../../shared/metrics/health.ts';
-import type { Deployment } from '../deployment.ts';
-import type { GatewayEnv } from '../gateway_config.ts';
+import { isProbePath } from '../../../shared/metrics/health.ts';
+import { requireMetricsAccess } from '../calls/metrics_auth.ts';
 import { CORS_HEADERS } from '../http/cors.ts';
-import { requireMetricsAccess } from './metrics_auth.ts';
-
-/** The endpoints that are not methods; a member serves them. */
-export const PLAIN_PATHS: ReadonlySet<string> = new Set(['/version', '/metrics', ...HEALTH_PATHS]);
+import type { Deployment } from '../members/deployment.ts';
+import type { GatewayEnv } from '../options/gateway_config.ts';
 
 /** A member's response, with the header that Go adds to errors and etcd to the probes. */
 export function plainAnswer(path: string, reply: PlainReply): Response {

@@ -12,9 +12,9 @@ import { objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
 import { limits } from '../../../shared/config.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { within } from '../../../shared/lib/timers.ts';
-import type { Deployment } from '../deployment.ts';
-import type { GatewayEnv } from '../gateway_config.ts';
-import { remedyForRows } from '../platform_errors.ts';
+import type { Deployment } from '../members/deployment.ts';
+import { remedyForRows } from '../members/platform_errors.ts';
+import type { GatewayEnv } from '../options/gateway_config.ts';
 
 const WAY = 'if the account has reached a limit, see "Plans" in docs/reference/limits.md';
 

@@ -8,13 +8,13 @@ import type { DiscoveryTarget } from '../../../shared/api/v2/v2_call.ts';
 import { defaults } from '../../../shared/config.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { toHex } from '../../../shared/lib/bytes.ts';
-import type { Deployment } from '../../gateway/deployment.ts';
-import type { DiscoverySettings } from '../../gateway/discovery_config.ts';
+import { hasSecret } from '../../gateway/calls/metrics_auth.ts';
 import type { BodyBounds } from '../../gateway/http/body.ts';
 import { CORS_HEADERS } from '../../gateway/http/cors.ts';
 import { cleanPath, requestQuery } from '../../gateway/http/path.ts';
 import { textError } from '../../gateway/http/responses.ts';
-import { hasSecret } from '../../gateway/routes/metrics_auth.ts';
+import type { Deployment } from '../../gateway/members/deployment.ts';
+import type { DiscoverySettings } from '../../gateway/options/discovery_config.ts';
 import { deliverCall, keysForm, openLongPoll, rejectMethod } from './v2_member_call.ts';
 
 /**

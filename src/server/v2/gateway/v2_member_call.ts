@@ -4,15 +4,18 @@ import { encodeStreamCall } from '../../../shared/api/stream_call.ts';
 import type { KeysWait, V2Call } from '../../../shared/api/v2/v2_call.ts';
 import { encodeV2Error, V2Error } from '../../../shared/api/v2/v2_error.ts';
 import { textOf } from '../../../shared/lib/bytes.ts';
-import { admitted } from '../../gateway/call_context.ts';
-import { clientUrlOf } from '../../gateway/client_url.ts';
-import type { Deployment } from '../../gateway/deployment.ts';
-import { idlePolicy } from '../../gateway/heartbeats.ts';
+import { clientUrlOf } from '../../gateway/calls/client_url.ts';
 import { type BodyBounds, readBuffer } from '../../gateway/http/body.ts';
 import { CORS_HEADERS } from '../../gateway/http/cors.ts';
 import { textError } from '../../gateway/http/responses.ts';
-import { callWithFailover, destinationOf, type RoutingHints } from '../../gateway/member_call.ts';
-import { askForStream, hangUp, OPEN_ENDED } from '../../gateway/open_stream.ts';
+import { admitted, type Deployment } from '../../gateway/members/deployment.ts';
+import {
+  callWithFailover,
+  destinationOf,
+  type RoutingHints,
+} from '../../gateway/members/member_call.ts';
+import { idlePolicy } from '../../gateway/streams/heartbeats.ts';
+import { askForStream, hangUp, OPEN_ENDED } from '../../gateway/streams/open_stream.ts';
 import { basicCredentials } from './basic_credentials.ts';
 
 const FORM = 'application/x-www-form-urlencoded';

@@ -4,11 +4,11 @@ import {
   parseKeysRequest,
 } from '../../../shared/api/v2/keys_request.ts';
 import type { V2Call } from '../../../shared/api/v2/v2_call.ts';
-import type { Deployment } from '../../gateway/deployment.ts';
 import type { BodyBounds } from '../../gateway/http/body.ts';
 import { unrouted } from '../../gateway/http/not_found.ts';
 import { cleanPath, requestQuery } from '../../gateway/http/path.ts';
 import { textError } from '../../gateway/http/responses.ts';
+import type { Deployment } from '../../gateway/members/deployment.ts';
 import { basicCredentials } from './basic_credentials.ts';
 import { answerDiscovery, discoveryTarget } from './discovery_routes.ts';
 import { deliverCall, keysForm, openLongPoll, readBody, rejectMethod } from './v2_member_call.ts';

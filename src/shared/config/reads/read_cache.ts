@@ -1,6 +1,6 @@
 const MiB = 1024 * 1024;
 
-/** The isolate's cache of bounded and leased reads: gateway/read_cache.ts. */
+/** The isolate's cache of bounded and leased reads: gateway/members/read_cache.ts. */
 export const readCacheLimits = {
   /** Of one gateway. It shares the 128 MB of its isolate with the app, and perhaps with members. */
   readCacheBytesMax: 4 * MiB,
