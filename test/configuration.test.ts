@@ -29,10 +29,7 @@ function tableOf(heading: string): string[][] {
 
 /** The variables in the interfaces of the code. */
 function declared(): string[] {
-  const folders = [
-    ...['src/server/settings', 'src/server/member/auth'],
-    ...['src/server/gateway', 'src/server/gateway/clusters'],
-  ];
+  const folders = ['src/server/settings', 'src/server/member/auth', 'src/server/gateway/options'];
   const sources = folders.flatMap((folder) =>
     readdirSync(join(root, folder))
       .filter((name) => /\.ts$/.test(name) && !name.endsWith('.test.ts'))
