@@ -3,6 +3,11 @@ export const grpcWebLimits = {
   /** Each unary call without a length allocates this for its first read. Most requests fit. */
   shortBodyBytes: 2 * 1024,
   /**
+   * The gateway reads the requests of a stream that it refuses until they pause for this time. A
+   * client that is still sending would get a reset, and each client waits so long for its status.
+   */
+  refusedStreamSilenceMs: 100,
+  /**
    * The requests that the gateway collects while the member has not confirmed the earlier ones. It
    * then stops reading. About 2,000 keepalives fit, far fewer than a member lets wait.
    */

@@ -6,6 +6,7 @@ import { encodeError } from '../../../shared/api/errors/error_body.ts';
 import { Health } from '../../../shared/api/gen/health_pb.ts';
 import { Presence } from '../../../shared/api/gen/presence_pb.ts';
 import { Cluster, KV, Maintenance, Watch } from '../../../shared/api/gen/rpc_pb.ts';
+import { grpcWebLimits } from '../../../shared/config/grpc_web.ts';
 import { limits } from '../../../shared/config.ts';
 import { concatBytes, utf8 } from '../../../shared/lib/bytes.ts';
 import { createGateway, type MountOptions } from '../app.ts';
@@ -63,12 +64,25 @@ describe('the status', () => {
   ] as const)('names the cause for %s', async (_, variables, rpc, status) => {
     const { members, send } = open(variables);
     const call = new GrpcWebCall(send, rpc as typeof put).write({});
-    // The client of a watch keeps its body open, and must not wait for any timer.
-    if (rpc === Watch.method.watch) vi.useFakeTimers();
-    else call.end();
+    // The client of a watch keeps its body open.
+    if (rpc !== Watch.method.watch) call.end();
     expect(await call.status()).toMatch(status);
     expect((await call.response).status).toBe(200);
     expect(members.seen).toEqual([]);
+  });
+
+  // With unread requests, the client gets a reset, or no response at all from `wrangler dev`.
+  it.each([
+    ['a watch of a closed cluster', Watch.method.watch, { 'edgetcd-cluster': 'a' }, /^16 /],
+    ['an unknown stream, such as reflection', { ...put, name: 'None' }, {}, /^12 /],
+  ] as const)('follows the first pause in the requests of %s', async (_, rpc, metadata, status) => {
+    vi.useFakeTimers();
+    const { send } = open({ EDGETCD_CLUSTERS: 'on' });
+    const call = new GrpcWebCall(send, rpc as typeof put, metadata).writeBytes(PUT).writeBytes(PUT);
+    const refusal = call.status();
+    await vi.waitFor(() => expect(call.takenBytes).toBe(2 * PUT.length), { interval: 1 });
+    await vi.advanceTimersByTimeAsync(grpcWebLimits.refusedStreamSilenceMs);
+    expect(await refusal).toMatch(status);
   });
 });
 
