@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Etcd, type EtcdOptions } from '../../src/client/index.ts';
 import { collection, records } from '../../src/client/records/index.ts';
+import { Code } from '../../src/shared/api/errors/error.ts';
 import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../../src/shared/api/idempotency.ts';
 import { readLeaseLimits } from '../../src/shared/config/reads/read_lease.ts';
 import { BUMP_REVISION } from '../../src/shared/config/restore.ts';
@@ -74,7 +75,9 @@ describe.each([0, BUMP_REVISION])('after a restore that raises the revision by %
       const { revision } = await etcd.put('other', '');
       expect(await race(3, 'loser')).toMatchObject(wonAt(revision + 1));
       expect(await race(3, 'undone')).toMatchObject(lost(0));
-      expect(await race(3, 'undone', 3)).toMatchObject(lost(1));
+      // The record cannot tell what came at the revision of the backup.
+      expect(await race(3, 'undone', 3)).toMatchObject({ status: 500, code: Code.unknown });
+      expect(await race(3, 'undone again', revision + 1)).toMatchObject(lost(1));
       expect(await etcd.get('a').string()).toBe('loser');
     });
   });

@@ -9,6 +9,7 @@ import { override } from '../../../src/cli/conditions/override.ts';
 import { StorageFaults } from '../../../src/cli/conditions/storage_faults.ts';
 import type { Etcd } from '../../../src/client/index.ts';
 import type { MemberNamespace } from '../../../src/server/gateway/options/gateway_config.ts';
+import { limits } from '../../../src/shared/config.ts';
 import { must } from '../../../src/shared/lib/assert.ts';
 import { type Prng, seededPrng } from '../../../src/shared/lib/prng.ts';
 import { WorkerResponse } from '../../../src/testing/platform/http.ts';
@@ -131,7 +132,12 @@ export class SlowSite {
     Math.random = prng.next;
     override(crypto, { getRandomValues: randomValuesOf(prng) });
     try {
-      const begun = slow.sleep(1).then(() => program(slow));
+      // The alarms of followers have phases of the wall clock. The seed decides, not the real time.
+      const { restWatchdogMs: periodMs } = limits;
+      const phaseMs = Math.floor(seededPrng(slow.#conditions.seed).next() * periodMs);
+      const begun = slow
+        .sleep(periodMs - (clock.nowMs() % periodMs) + phaseMs)
+        .then(() => program(slow));
       return await clock.hurry(begun, DAY_MS);
     } finally {
       await slow.site[Symbol.asyncDispose]();
