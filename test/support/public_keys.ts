@@ -80,9 +80,9 @@ export const PUBLIC_TEXTS: readonly (readonly [name: string, PublicKeyForm, text
   ['the URL of a JWK Set', 'location', 'https://login.example.com/.well-known/jwks.json'],
   ['the URL of certificates', 'location', 'https://team.example.com/cdn-cgi/access/certs'],
   ['the URL of keys', 'location', 'https://login.example.com/oauth2/v1/keys?client=web'],
-  ['the URL of an issuer', 'location', 'https://login.example.com/'],
-  ['the URL of a file', 'location', 'https://example.com/signer.pem'],
-  ['the name of a JWK Set', 'location', 'jwks.json'],
-  ['the name of an SSH key', 'location', 'id_rsa.pub'],
+  ['the URL of an issuer', 'location', 'https://login.of-the-team.example.com/'],
+  ['the URL of a file', 'location', 'https://www.example.com/of-the-team/signer.pem'],
+  ['the name of a JWK Set', 'location', '/etc/edgetcd/of-the-signer/jwks.json'],
+  ['the name of an SSH key', 'location', '/etc/edgetcd/of-the-signer/id_rsa.pub'],
   ['a path', 'location', '/etc/edgetcd/keys/of-the-signer/public.pem'],
 ];
