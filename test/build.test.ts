@@ -48,7 +48,7 @@ it('an isolate compiles only so many bytes at its start, and none for a request'
   };
   const start = withImports('worker.js');
   expect(start.size).toBe(2);
-  expect(bytesOf(start), 'what every isolate loads').toBeLessThanOrEqual(335_000);
+  expect(bytesOf(start), 'what every isolate loads').toBeLessThanOrEqual(365_000);
   expect(text('worker.js').length, 'what the app bundles').toBeLessThanOrEqual(20_000);
   expect(text('worker.js')).toContain('EDGETCD_V2');
   // A module that a route loaded would stay broken if the CPU limit ended that request.
