@@ -61,19 +61,20 @@ for (const [rules, concurrent] of [
   });
 }
 
+const isOfBridge = (door: string): boolean => /^gRPC( |$)/.test(door);
+
 /** @returns what the doors of the site do wrong */
-async function check(site: Site, situation: Situation, isLimit: boolean): Promise<string[]> {
-  const { visitor, revoke } = situation;
+async function check(site: Site, given: Situation, isLimit: boolean): Promise<string[]> {
+  const { visitor, revoke, bridgeRefuses = given.refuses } = given;
   const kinds = Object.entries({
     bounded: { maxStalenessMs: BOUND_MS },
     'with a floor': { maxStalenessMs: BOUND_MS, minRevision: await site.floorOf(visitor) },
     leased: { isLeased: true },
   });
   const doors = Object.entries(DOORS)
-    .filter(
-      ([name, { shape }]) => shape === site.name && (visitor.grpc || !/^gRPC( |$)/.test(name)),
-    )
+    .filter(([name, { shape }]) => shape === site.name && (visitor.grpc || !isOfBridge(name)))
     .flatMap(([name, door], i) => {
+      const situation = isOfBridge(name) ? { ...given, refuses: bridgeRefuses } : given;
       const caller = door.isBound ? site.bound(visitor) : visitor;
       if (caller === null || (door.isBound && situation.isAboutToken)) return [];
       const token = isLimit && door.needsOperator?.(caller) ? OPERATOR_TOKEN : caller.token;
@@ -95,10 +96,10 @@ async function check(site: Site, situation: Situation, isLimit: boolean): Promis
   const faults: string[] = [];
   if (revoke !== undefined) {
     for (const { calls } of doors) await calls[0]?.send(USUAL);
-    faults.push(...(await checkRevocation(site, situation)));
+    faults.push(...(await checkRevocation(site, given)));
     await sleep(BOUND_MS);
   }
-  if (situation.history) faults.push(...(await checkHistory(site, situation)));
+  if (given.history) faults.push(...(await checkHistory(site, given)));
   for (const { name, calls, close, situation } of doors) {
     for (const call of calls) {
       const fault = await faultOf(call, situation);

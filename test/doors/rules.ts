@@ -15,6 +15,8 @@ export interface Situation {
   readonly isAboutToken?: true;
   /** The rule spares root. */
   readonly isAboutGuests?: true;
+  /** Replaces `refuses` at the doors of the bridge. */
+  readonly bridgeRefuses?: (call: Call) => boolean;
   readonly input?: Partial<Input>;
   /** Replaces parts of what the near reads ask for. */
   readonly freshness?: Freshness;
@@ -235,7 +237,10 @@ export const LIMIT_RULES: Record<string, Record<string, Arrange>> = {
     const refusal = /too large/;
     const input = { prefix: 'app/large/' };
     const history = visitor.cluster === null ? LARGE_VALUES : 0;
-    return { visitor, input, history, refuses: (call) => call.reads === true, refusal };
+    const refuses = (call: Call) => call.reads === true;
+    // The bridge joins a large range from a stream.
+    const bridgeRefuses = (call: Call) => refuses(call) && call.name !== '/v3/kv/range';
+    return { visitor, input, history, refuses, bridgeRefuses, refusal };
   }),
   learner: inBoth(async (site, visitor) => ({
     visitor: await site.addLearner(visitor),
